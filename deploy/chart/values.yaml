@@ -29,6 +29,7 @@ configToml: ""
 config: {}
 
 # Receivers' URLs and secrets. Each becomes the file /etc/maint/secrets/KEY, from the Secret maint-notify.
+# The key slack-url also adds a Slack receiver, unless the settings name its file.
 secrets: {}
 #   slack-url: https://...
 

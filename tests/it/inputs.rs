@@ -109,10 +109,43 @@ fn init_prints_values_and_the_remaining_steps() {
     let document: Value = serde_json::from_str(&run.stdout).expect("one document");
     let values: Value = serde_saphyr::from_str(document["values"].as_str().expect("text")).expect("YAML");
     assert_eq!(values["configToml"], document["config"], "{run}");
-    assert_eq!(document["steps"][3]["lines"], json!(["maint reboot NODE"]), "{run}");
+    assert_eq!(document["steps"][4]["lines"], json!(["maint reboot NODE"]), "{run}");
     // What a failed build leaves in the README's variable.
     let run = maint(&["init", "--values", "--image", "", "--from", DUMP]);
     assert_eq!((run.code, run.stdout.as_str()), (2, ""), "{run}");
+}
+
+#[test]
+fn init_writes_the_zone_of_the_machine() {
+    let run = crate::support::maint_with(
+        &["init", "--from", "tests/fixtures/k3s/one-server-before.json"],
+        &[("TZ", "Asia/Tokyo")],
+    );
+    assert!(run.stdout.contains("\nzone = \"Asia/Tokyo\"\n"), "{run}");
+}
+
+#[test]
+fn the_advice_of_init_fits_two_screens_and_has_nothing_that_its_steps_resolve() {
+    let (_folder, stock_kured) = crate::support::copied_dump();
+    for name in ["daemonsets.yaml", "pods.yaml"] {
+        let text = crate::tidy::read_text(&stock_kured.join(name));
+        let stock = text.replace("--prometheus-url=http://maint.maint/kured/$(KURED_NODE_ID)", "--log-format=text");
+        std::fs::write(stock_kured.join(name), stock.replace("--period=1m", "--period=1h")).expect("written");
+    }
+
+    let stock_kured = stock_kured.display().to_string();
+    for (dump, has_kured) in [(stock_kured.as_str(), true), ("tests/fixtures/k3s/one-server-before.json", false)] {
+        let run = maint(&["init", "--values", "--image", "maint.invalid/maint:amd64-3f9c0a71d2be", "--from", dump]);
+        let rows: usize = run.stderr.lines().map(|line| line.chars().count().div_ceil(80).max(1)).sum();
+        // A screen has 45 rows, as for the help.
+        assert!(rows <= 90, "{rows} rows: {run}");
+        println!("figure init.rows {rows} rows");
+
+        assert_eq!(run.stderr.contains("3. Connect kured"), has_kured, "{run}");
+        for resolved in ["KuredNotGated", "KuredPeriodTooLong", "EmptyDirDataLost", "[[drain.rules]]"] {
+            assert!(!run.stderr.contains(resolved), "{resolved}: {run}");
+        }
+    }
 }
 
 #[test]

@@ -29,6 +29,8 @@ pub fn maint_with(arguments: &[impl AsRef<OsStr>], environment: &[(&str, &str)])
     let output = Command::new(env!("CARGO_BIN_EXE_maint"))
         .args(arguments)
         .env_clear()
+        // `maint init` writes the machine's zone.
+        .env("TZ", "UTC")
         .envs(environment.iter().copied())
         .current_dir(root())
         .output()

@@ -1,4 +1,4 @@
-"""Edits a values file as the guide to the first night asks: edit_values.py FILE < EXCERPT
+"""Edits the settings in a values file: edit_values.py FILE < EXCERPT
 
 Each line of the excerpt replaces the file's next line with the same key or table, which may be a comment. It
 is an error if `maint init` wrote no such line.

@@ -62,6 +62,14 @@
 {{- if ne $values.kured.namespace "kube-system" }}
   {{- $_ := set $config "trusted_namespaces" (append ($config.trusted_namespaces | default list) $values.kured.namespace | uniq) }}
 {{- end }}
+{{- $slackFile := "/etc/maint/secrets/slack-url" }}
+{{- if and (get ($values.secrets | default dict) "slack-url") (not (contains (quote $slackFile) (toJson $config))) }}
+  {{- $notify := $config.notify | default dict }}
+  {{- /* Names are unique among all receivers. */}}
+  {{- $name := ternary "slack-url" "slack" (contains "\"name\":\"slack\"" (toJson $notify)) }}
+  {{- $receivers := append ($notify.slack | default list) (dict "name" $name "url_file" $slackFile) }}
+  {{- $_ := set $config "notify" (set $notify "slack" $receivers) }}
+{{- end }}
 {{- if and (dig "canary" "enabled" false $config) (not $values.canary.enabled) }}
   {{- fail "the configuration enables the canary, which needs its namespace: set canary.enabled=true" }}
 {{- end }}

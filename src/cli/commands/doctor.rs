@@ -63,10 +63,17 @@ impl Doctor {
         let mut review = None;
         if !self.pre {
             // Without the user's settings, those that `maint init` proposes are the best guess.
-            let input =
-                InitInput { facts: &gathered.facts, namespace: &settings.namespace, context: None, now: gathered.now };
+            let input = InitInput {
+                facts: &gathered.facts,
+                namespace: &settings.namespace,
+                context: None,
+                zone: None,
+                now: gathered.now,
+            };
             let assumed = if installation.is_configured() { settings.clone() } else { init::propose(&input).settings };
-            review = Some(Box::pin(super::init::review(&self.input, common, &mut gathered, settings, &assumed)).await?);
+            let mut again = Box::pin(super::init::gather_again(&self.input, common, settings, &assumed)).await?;
+            let reviewed = again.as_mut().unwrap_or(&mut gathered);
+            review = Some(init::review(&mut reviewed.facts, &assumed, reviewed.now));
         }
 
         let (mut live, mut dry_runs) = (None, Vec::new());

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use maint_core::api::{Reason, Status, names};
-use maint_core::config::Settings;
+use maint_core::config::{Settings, Zone};
 use maint_core::drain::AcceptingRule;
 use maint_core::setup::init::{self, Image, InitInput, Obstacle, Review, Step, SurgeOffer, ValuesInput};
 use maint_core::setup::sentinel::UnwrittenSentinel;
@@ -55,7 +55,9 @@ impl Init {
         targets(&gathered.facts, None)?;
         let context = self.input.context(&gathered.origin);
         let Gathered { facts, now, .. } = &gathered;
-        let input = InitInput { facts, namespace: &namespace, context: context.as_deref(), now: *now };
+        let zone = machine_zone();
+        let input =
+            InitInput { facts, namespace: &namespace, context: context.as_deref(), zone: zone.as_ref(), now: *now };
         let installed = init::installed(&input, installation.published.as_ref().map(|published| &published.settings));
         let chart = CHART.filter(|chart| !chart.is_empty());
 
@@ -76,7 +78,12 @@ impl Init {
         let surges = gets_surge || installed.is_some_and(|installed| installed.drain.has_surge());
         let reviewed = if surges { init::with_surge(settings) } else { settings.clone() };
 
-        let review = Box::pin(review(&self.input, common, &mut gathered, &defaults, &reviewed)).await?;
+        let mut again = Box::pin(gather_again(&self.input, common, &defaults, &reviewed)).await?;
+        let Gathered { facts, now, .. } = again.as_mut().unwrap_or(&mut gathered);
+        if values.as_ref().is_some_and(|values| values.connects_kured) {
+            init::assume_connected(facts, &reviewed);
+        }
+        let review = init::review(facts, &reviewed, *now);
         let mut advice = describe_unpinned(&review);
         advice.append(describe_rules(&review.rules));
         let Review { mut obstacles, mut lasting_effects, unpinned, rules, risks, .. } = review;
@@ -91,7 +98,7 @@ impl Init {
             Output::Text => {
                 terminal::document(values.as_ref().map_or(&proposal.text, |values| &values.text))?;
 
-                let mut text = describe(&obstacles);
+                let mut text = describe(&obstacles, values.is_some());
                 text.append(advice);
                 for found in &look_alikes {
                     text.section(format!("warning: {found}")).line(format!("help: {}", found.remedy()));
@@ -136,22 +143,25 @@ impl Init {
     }
 }
 
-/// Evaluates the gates with `settings`. The cluster is read again if it was gathered for other namespaces of DNS or Longhorn.
-pub(super) async fn review(
-    input: &Input,
-    common: &Common,
-    gathered: &mut Gathered,
-    gathered_with: &Settings,
-    settings: &Settings,
-) -> anyhow::Result<Review> {
-    if settings.longhorn != gathered_with.longhorn || settings.coredns.namespace != gathered_with.coredns.namespace {
-        let mut again = input.gather(common, settings, init::sources(), None).await?;
-        return Ok(init::review(&mut again.facts, settings, again.now));
-    }
-    Ok(init::review(&mut gathered.facts, settings, gathered.now))
+fn machine_zone() -> Option<Zone> {
+    jiff::tz::TimeZone::try_system().ok()?.iana_name()?.parse().ok()
 }
 
-fn describe(obstacles: &[Obstacle]) -> Text {
+/// Reads the cluster again if `settings` have other namespaces of DNS or Longhorn than it was gathered with.
+pub(super) async fn gather_again(
+    input: &Input,
+    common: &Common,
+    gathered_with: &Settings,
+    settings: &Settings,
+) -> anyhow::Result<Option<Gathered>> {
+    if settings.longhorn == gathered_with.longhorn && settings.coredns.namespace == gathered_with.coredns.namespace {
+        return Ok(None);
+    }
+    Ok(Some(input.gather(common, settings, init::sources(), None).await?))
+}
+
+fn describe(obstacles: &[Obstacle], has_steps: bool) -> Text {
+    let assuming = if has_steps { "After the steps below" } else { "With this configuration" };
     let mut text = Text::new();
     let groups = [
         (Status::Block, "would block reboots every night"),
@@ -168,7 +178,7 @@ fn describe(obstacles: &[Obstacle]) -> Text {
         }
     }
     text.group().line(match obstacles.first() {
-        None => "With this configuration, nothing that was checked would block reboots every night.".to_owned(),
+        None => format!("{assuming}, nothing that was checked would block reboots every night."),
         Some(first) => format!("Each problem has a runbook, such as {}.", Command::explain(first.reason).code()),
     });
     text
@@ -177,11 +187,8 @@ fn describe(obstacles: &[Obstacle]) -> Text {
 fn describe_unpinned(review: &Review) -> Text {
     let mut text = Text::new();
     if !review.unpinned.is_empty() {
-        text.group().line(
-            "warning: nothing ties these pods to their nodes, so a drain or a long absence of the node can move them \
-             away from what they have there. A pinned pod that is evicted also gets its grace period, which one that \
-             stays for the reboot may not:",
-        );
+        text.group()
+            .line("warning: these pods are not pinned, so they can be moved away from what they have on their nodes:");
         text.indent(4).lines(review.unpinned_lines(!terminal::is_verbose()));
     }
     text
@@ -190,7 +197,7 @@ fn describe_unpinned(review: &Review) -> Text {
 fn describe_rules(rules: &[AcceptingRule]) -> Text {
     let mut text = Text::new();
     let mut section = text.section(
-        "maint does not move these workloads, because they may lose data or stop working. Only if that loss is \
+        "These workloads block their nodes, because they may lose data or stop working if they move. Only if that loss is \
          harmless, add the workload's rule to the configuration, before any other that selects it:",
     );
     for AcceptingRule { workload, loses, rule } in rules {

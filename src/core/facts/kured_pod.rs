@@ -67,6 +67,11 @@ impl Resolver {
 }
 
 impl KuredPod {
+    /// Whether this DaemonSet controls it.
+    pub fn is_of(&self, set: &super::DaemonSet) -> bool {
+        self.metadata.namespace == set.metadata.namespace && self.daemon_set.as_ref() == Some(&set.metadata.name)
+    }
+
     /// Whether the pod is Running, Ready and not terminating.
     pub fn is_ready(&self) -> bool {
         self.phase == PodPhase::Running && self.metadata.deletion_timestamp.is_none() && self.has_ready_condition

@@ -95,6 +95,18 @@ impl<T> Observation<Vec<Item<T>>> {
         })
     }
 
+    /// The same items, for asking what would hold after a change.
+    pub(crate) fn valid_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        let items = match self {
+            Self::Known { value, .. } => value.as_mut_slice(),
+            _ => &mut [],
+        };
+        items.iter_mut().filter_map(|item| match item {
+            Item::Valid(value) => Some(value),
+            Item::Malformed(_) => None,
+        })
+    }
+
     /// Whether the list is known and has no malformed item.
     pub fn is_complete(&self) -> bool {
         self.known().is_some_and(|items| items.iter().all(|item| matches!(item, Item::Valid(_))))

@@ -35,12 +35,7 @@ impl Installation<'_> {
 
 /// The unfinished pods of a DaemonSet, in the order given.
 pub fn pods_of<'a>(daemon_set: &'a DaemonSet, pods: &'a [&'a KuredPod]) -> impl Iterator<Item = &'a KuredPod> {
-    let (namespace, name) = (&daemon_set.metadata.namespace, &daemon_set.metadata.name);
-    pods.iter().copied().filter(move |pod| {
-        !pod.is_finished()
-            && pod.metadata.namespace == *namespace
-            && pod.daemon_set.as_ref().is_some_and(|owner| owner == name)
-    })
+    pods.iter().copied().filter(|pod| !pod.is_finished() && pod.is_of(daemon_set))
 }
 
 /// Whether the DaemonSet's rollout waits only for ignored nodes that are down. No other kured restarts because of it.

@@ -19,7 +19,7 @@ use std::net::SocketAddr;
 use jiff::Timestamp;
 
 use crate::api::{Finding, GateId, Moment, SourceId, Trigger, after, names};
-use crate::config::{Scope, Settings};
+use crate::config::{Scope, Settings, Zone};
 use crate::drain::SURGE_READS;
 use crate::facts::{Distribution, Facts, Node, Pod, longhorn, spec_of};
 use crate::gates::{self, GateInput};
@@ -29,6 +29,7 @@ use crate::text;
 
 pub use crate::preview::obstacles::{BlockingObject, Obstacle};
 pub use image::{Image, InvalidImage};
+pub use kured_flags::assume_connected;
 pub use monitoring::Prometheus;
 pub use obstacles::{Review, review};
 pub use steps::Step;
@@ -48,6 +49,8 @@ pub struct InitInput<'a> {
     pub namespace: &'a str,
     /// The kubeconfig context, if known.
     pub context: Option<&'a str>,
+    /// The time zone of the user's machine, if it has a name.
+    pub zone: Option<&'a Zone>,
     /// The current time.
     pub now: Timestamp,
 }
@@ -127,10 +130,11 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
         "mode = \"observe\"",
     );
     file.add(
-        "The number of nodes that may be rebooted in one window, one after another.",
+        "The number of nodes that may be rebooted in one window, one after another. With one, maint has until the next \
+         window to notice that a new kernel breaks an application.",
         &format!("max_nodes_per_window = {}", nodes_per_window(input)),
     );
-    kured::add_window(&mut file, input.facts);
+    kured::add_window(&mut file, input);
     kured::add_alerts(&mut file, input.facts);
     if let Some(server) = servers.first() {
         add_control_plane(&mut file, input, server, &servers);
@@ -148,7 +152,8 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
     }
     file.add("Finished runs and reports are deleted after this time. 0 keeps them.", "[retention]\ndays = 90");
     file.add(
-        "Where maint sends notifications. The file holds a Slack webhook URL.",
+        "Where maint sends notifications. The file holds a Slack webhook URL. The chart adds this receiver by itself \
+         if its values have secrets.slack-url.",
         "# [[notify.slack]]\n# name = \"ops\"\n# url_file = \"/etc/maint/secrets/slack-url\"",
     );
     let why = super::heartbeat::why_needed(input.facts, &file.settings).unwrap_or(super::heartbeat::WHY_USEFUL);
@@ -163,7 +168,7 @@ pub fn propose(input: &InitInput<'_>) -> Proposal {
 /// The lowest limit with which no request becomes overdue, even if all nodes need a reboot at once.
 fn nodes_per_window(input: &InitInput<'_>) -> usize {
     let mut scratch = Proposal { text: String::new(), settings: Settings::default() };
-    kured::add_window(&mut scratch, input.facts);
+    kured::add_window(&mut scratch, input);
     let settings = &scratch.settings;
 
     // kured's window may become two, on either side of midnight, which count as one.
@@ -366,7 +371,7 @@ mod tests {
             }
             let (facts, now) = (world.case().facts, crate::testing::now());
             let Proposal { text, settings } =
-                propose(&InitInput { facts: &facts, namespace: "maint", context: None, now });
+                propose(&InitInput { facts: &facts, namespace: "maint", context: None, zone: None, now });
             assert_eq!(settings.coredns.namespace, expected, "{text}");
             assert_eq!((text.contains("a-team"), text.contains("# namespace = ")), (false, asks), "{text}");
         }
@@ -378,14 +383,38 @@ mod tests {
             let mut world = World::healthy();
             world.of(SourceId::Nodes).truncate(nodes);
             let (facts, now) = (world.case().facts, crate::testing::now());
-            let text = propose(&InitInput { facts: &facts, namespace: "maint", context: None, now }).text;
+            let text = propose(&InitInput { facts: &facts, namespace: "maint", context: None, zone: None, now }).text;
             assert!(text.contains("# [[notify.heartbeat]]"), "{text}");
         }
     }
 
     fn proposal(world: &mut World) -> Proposal {
         let (facts, now) = (world.case().facts, crate::testing::now());
-        propose(&InitInput { facts: &facts, namespace: "maint", context: None, now })
+        propose(&InitInput { facts: &facts, namespace: "maint", context: None, zone: None, now })
+    }
+
+    #[test]
+    fn the_window_has_the_zone_of_the_machine_unless_kured_names_one() {
+        let berlin: Zone = "Europe/Berlin".parse().expect("a zone");
+        let rows = [
+            (None, Some(&berlin), "Europe/Berlin"),
+            (None, None, "UTC"),
+            (Some("--period=1h"), Some(&berlin), "Europe/Berlin"),
+            (Some("--time-zone=Asia/Tokyo"), Some(&berlin), "Asia/Tokyo"),
+            // kured's hours mean UTC.
+            (Some("--start-time=3"), Some(&berlin), "UTC"),
+        ];
+        for (flag, zone, expected) in rows {
+            let mut world = World::healthy();
+            if let Some(flag) = flag {
+                world = world.with_kured();
+                world.named(SourceId::DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"] =
+                    serde_json::json!([flag]);
+            }
+            let (facts, now) = (world.case().facts, crate::testing::now());
+            let settings = propose(&InitInput { facts: &facts, namespace: "maint", context: None, zone, now }).settings;
+            assert_eq!(settings.zone().map(ToString::to_string).as_deref(), Some(expected), "{flag:?}");
+        }
     }
 
     #[test]

@@ -297,6 +297,30 @@ fn surge_and_steering_follow_the_settings_of_the_user() {
 
 #[test]
 #[ignore = "needs helm"]
+fn slacks_url_adds_its_receiver_once() {
+    let receiver = |name: &str, key: &str| format!("{{ name = '{name}', url_file = '/etc/maint/secrets/{key}' }}");
+    let slack = |receivers: &[&str]| format!("notify.slack = [{}]", receivers.join(", "));
+    let (added, own) = (receiver("slack", "slack-url"), receiver("ops", "slack-url"));
+    let (other, same_name) = (receiver("ops", "slack-url-2"), receiver("slack", "team"));
+    let as_webhook = format!("notify.webhook = [{own}]");
+
+    // The URL, the user's settings, and the result.
+    let rows = [
+        ("https://slack.example/a", String::new(), slack(&[&added])),
+        ("", String::new(), String::new()),
+        ("https://slack.example/a", slack(&[&own]), slack(&[&own])),
+        ("https://slack.example/a", as_webhook.clone(), as_webhook),
+        ("https://slack.example/a", slack(&[&other]), slack(&[&other, &added])),
+        ("https://slack.example/a", slack(&[&same_name]), slack(&[&same_name, &receiver("slack-url", "slack-url")])),
+    ];
+    for (url, config, expected) in rows {
+        let objects = chart("maint", &json!({"secrets": {"slack-url": url}, "configToml": config}));
+        assert_eq!(settings(&objects, "maint"), with_checks(&expected), "{config}");
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
 fn the_page_is_exposed_only_on_request() {
     let peers = json!([{"podSelector": {"matchLabels": {"app": "proxy"}}}]);
     let rows = [

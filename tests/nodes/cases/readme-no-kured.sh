@@ -15,10 +15,8 @@ has_setting '^reboot_required = true$'
 before=$(boot_id worker2)
 for node in "${NODES[@]}"; do pretend_systemd "$node"; done
 on worker2 touch -d 2020-01-01 /var/run/reboot-required
-documented ../runbooks/guide/first-night.md configToml: | sed '/notify.slack/,$d' |
-  sed "s/02:00/$(date -u -d '-10 minutes' +%H:%M)/; t; s/05:00/$(date -u -d '+3 hours' +%H:%M)/; s|Europe/Berlin|UTC|" |
-  python3 "$HERE/edit_values.py" "$CHECKOUT/values.yaml"
-sed -i 's/mode = "observe"/mode = "auto"/; s/^  max_nodes_per_window = .*/  max_nodes_per_window = 3/' "$CHECKOUT/values.yaml"
+open_window_for_all_nodes
+choose_mode_auto
 apply_values
 
 wait_until 300 has_rebooted worker2 "$before"

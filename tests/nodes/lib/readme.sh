@@ -108,11 +108,20 @@ install_and_reboot() {
   lacks "BLOCKED|Pending: .*PostCheckRunning|is overridden by" <"$CHECKOUT/reboot-screen"
 }
 
-# The edits of the guide to the first night, with a window that is open now.
+# A case cannot wait for the night, or for one night per node.
+open_window_for_all_nodes() {
+  python3 "$HERE/edit_values.py" "$CHECKOUT/values.yaml" <<END
+  cluster_name = "home"
+  max_nodes_per_window = 3
+  start = "$(date -u -d '-10 minutes' +%H:%M)"
+  end = "$(date -u -d '+3 hours' +%H:%M)"
+  zone = "UTC"
+END
+}
+
+# That, and the edit of the guide to the first night.
 add_window_and_slack() {
-  documented ../runbooks/guide/first-night.md configToml: |
-    sed "s/02:00/$(date -u -d '-10 minutes' +%H:%M)/; t; s/05:00/$(date -u -d '+3 hours' +%H:%M)/; s|Europe/Berlin|UTC|" |
-    python3 "$HERE/edit_values.py" "$CHECKOUT/values.yaml"
+  open_window_for_all_nodes
   documented ../runbooks/guide/first-night.md slack-url: |
     sed "s|https://hooks.*|https://$HUB_ADDRESS:8443/slack|" >>"$CHECKOUT/values.yaml"
 }

@@ -48,14 +48,6 @@ impl Loss {
         }
     }
 
-    /// Whether it is the pod's own data, whose loss a drain rule can accept.
-    pub(in crate::drain) const fn is_own_data(&self) -> bool {
-        match self {
-            Self::State(_) | Self::PossibleState(_) | Self::Certificates(_) | Self::SystemData(_) => true,
-            Self::Dependencies(_) | Self::OnlyNode(_) | Self::Admission | Self::Address(_) => false,
-        }
-    }
-
     /// Whether it remains on the node, so that the pod loses it only on another one.
     pub(in crate::drain) const fn remains_on_node(&self) -> bool {
         match self {

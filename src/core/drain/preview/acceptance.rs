@@ -5,11 +5,10 @@ use serde::Serialize;
 use crate::drain::model::view::{DrainView, PodEntry};
 use crate::drain::placement::labels::labels_for_rule;
 use crate::drain::placement::move_cost;
-use crate::drain::pod::classify::{Disposition, StayReason, describe_losses};
-use crate::drain::pod::loss::Loss;
+use crate::drain::pod::classify::describe_losses;
 use crate::drain::pod::workload::workload_of;
 
-/// A workload that stays for its data or blocks its node, and the rule that lets it move.
+/// A workload that blocks its node because of what it would lose, and the rule that lets it move.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct AcceptingRule {
     /// The workload, as `namespace/name`.
@@ -26,17 +25,12 @@ pub fn accepting_rules(view: &DrainView<'_>) -> Vec<AcceptingRule> {
 }
 
 fn accepting_rule<'a>(view: &DrainView<'a>, entry: &PodEntry<'a>) -> Option<AcceptingRule> {
-    let losses = match (&entry.disposition, &entry.cannot_stay) {
-        (Disposition::Stays(StayReason::Kept(losses)), _) if losses.iter().any(Loss::is_own_data) => losses.clone(),
-        (_, Some(why)) => {
-            let losses = move_cost::losses(view, entry);
-            if !losses.iter().any(|loss| why.blocks(loss, view.trigger)) {
-                return None;
-            }
-            losses
-        }
-        _ => return None,
-    };
+    // A pod that stays keeps its data, so its owner has nothing to accept.
+    let why = entry.cannot_stay.as_ref()?;
+    let losses = move_cost::losses(view, entry);
+    if !losses.iter().any(|loss| why.blocks(loss, view.trigger)) {
+        return None;
+    }
 
     let (namespace, (_, name)) = (&entry.pod.metadata.namespace, workload_of(entry.pod)?);
     let mut rule = Vec::new();

@@ -279,7 +279,7 @@ fn the_rule_of_init_accepts_the_loss() {
         world.of(TargetPods)[0]["metadata"]["labels"] = json!({"io.kompose.service": "web", "pod-template-hash": "1"});
     }
     let rows: [&[Change]; 4] =
-        [&[empty_dir], &[member, empty_dir, kured], &[host_path, attached], &[empty_dir, own_label]];
+        [&[empty_dir, kured], &[member, empty_dir, kured], &[host_path, attached], &[empty_dir, own_label, kured]];
     for changes in rows {
         let mut case = cluster(changes).case();
         let rules = crate::setup::init::review(&mut case.facts, &case.settings, now()).rules;
@@ -289,6 +289,22 @@ fn the_rule_of_init_accepts_the_loss() {
         case.settings.drain = Settings::parse(&rules[0].rule.join("\n"), "pasted").unwrap().drain;
         assert_eq!(outcome(&case), "leaves");
     }
+}
+
+#[test]
+fn init_lists_nothing_for_a_pod_that_stays_once_kured_is_connected() {
+    use crate::setup::init::{assume_connected, review};
+
+    let mut case = cluster(&[empty_dir, |world| kured_with(world, "", "")]).case();
+    let is_blocked = |found: &crate::setup::init::Review| {
+        found.obstacles.iter().any(|one| one.reason == crate::api::Reason::EmptyDirDataLost)
+    };
+    assert!(is_blocked(&review(&mut case.facts, &case.settings, now())));
+
+    assume_connected(&mut case.facts, &case.settings);
+    let found = review(&mut case.facts, &case.settings, now());
+    assert!(!is_blocked(&found) && found.rules.is_empty(), "{found:?}");
+    assert_eq!(outcome(&case), "stays");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Carries kured's own window and alert filter over to maint's configuration.
 
-use super::{Proposal, quoted};
+use super::{InitInput, Proposal, quoted};
 use crate::config;
 use crate::facts::Facts;
 use crate::kured::{Flag, FlagOrigin, Flags, Window, kured_container};
@@ -14,17 +14,13 @@ pub(super) fn all_flags(facts: &Facts) -> impl Iterator<Item = Flags> + '_ {
     facts.daemon_sets.valid().filter_map(kured_container).map(|container| Flags::from_container(container, Some(NODE)))
 }
 
-/// Adds the window of the first kured that has one, or else an example.
-pub(super) fn add_window(file: &mut Proposal, facts: &Facts) {
+/// Adds the window of the first kured that has one, or else one at night.
+pub(super) fn add_window(file: &mut Proposal, input: &InitInput<'_>) {
+    let facts = input.facts;
     let found: Vec<Window> =
         all_flags(facts).filter(has_own_window).filter_map(|flags| Window::from_flags(&flags).ok()).collect();
     let Some((first, windows)) = found.first().and_then(|first| Some((first, first.to_windows()?))) else {
-        let zone = all_flags(facts).find_map(|flags| Window::from_flags(&flags).ok()?.zone());
-        let keys = format!(
-            "[[windows]]\nname = \"nightly\"\ndays = [\"mon-sun\"]\nstart = \"02:00\"\nend = \"05:00\"\nzone = \"{}\"",
-            zone.unwrap_or(config::Zone::UTC)
-        );
-        return file.add("When maint may start reboots. This is an example: choose your own times and zone.", &keys);
+        return add_nightly_window(file, input);
     };
     let mut sentences = vec![format!("When maint may start reboots. This is kured's window, {}", first.description())];
     sentences.extend(first.midnight_warning());
@@ -32,6 +28,24 @@ pub(super) fn add_window(file: &mut Proposal, facts: &Facts) {
     sentences.extend(others.map(|other| format!("Another kured has the window {}", other.description())));
     let keys: Vec<String> = windows.iter().map(keys_of).collect();
     file.add(&(sentences.join(". ") + "."), &keys.join("\n\n"));
+}
+
+fn add_nightly_window(file: &mut Proposal, input: &InitInput<'_>) {
+    let (zone, origin) = match (chosen_zone(input.facts), input.zone) {
+        (Some(zone), _) => (zone, "The zone is kured's."),
+        (None, Some(zone)) => (zone.clone(), "The zone is that of the machine on which `maint init` ran."),
+        (None, None) => (config::Zone::UTC, "Set your own zone, such as Europe/Berlin."),
+    };
+    let keys = format!(
+        "[[windows]]\nname = \"nightly\"\ndays = [\"mon-sun\"]\nstart = \"02:00\"\nend = \"05:00\"\nzone = \"{zone}\""
+    );
+    file.add(&format!("When maint may start reboots. {origin}"), &keys);
+}
+
+/// The zone that a kured has in place of its default, UTC. Connecting kured sets that default again.
+fn chosen_zone(facts: &Facts) -> Option<config::Zone> {
+    let mut zones = all_flags(facts).filter_map(|flags| Window::from_flags(&flags).ok()?.zone());
+    zones.find(|zone| zone.to_string() != "UTC")
 }
 
 fn has_own_window(flags: &Flags) -> bool {

@@ -48,19 +48,56 @@ pub(super) fn steps(facts: &Facts, settings: &Settings) -> Vec<Step> {
     facts.daemon_sets.valid().filter_map(|set| steps_for(set, facts, settings)).flatten().collect()
 }
 
+/// Gives each kured and its pods the flags of those steps, so that a review finds only what the steps do not resolve.
+pub fn assume_connected(facts: &mut Facts, settings: &Settings) {
+    let sets: Vec<DaemonSet> =
+        facts.daemon_sets.valid().filter(|set| kured_container(set).is_some()).cloned().collect();
+    for set in &sets {
+        let Some(container) = kured_container(set) else { continue };
+        let flags = needed(container, settings);
+        if flags.is_empty() {
+            continue;
+        }
+        let connected = with_flags(container, &flags);
+        let policy = dns_policy(facts, set, &connected, settings);
+
+        let mut containers = set.containers.clone();
+        for each in containers.iter_mut().filter(|each| *each == container) {
+            each.clone_from(&connected);
+        }
+        for same in facts.daemon_sets.valid_mut().filter(|each| each.metadata == set.metadata) {
+            same.containers.clone_from(&containers);
+        }
+        for pod in facts.kured_pods.valid_mut().filter(|pod| pod.is_of(set)) {
+            pod.containers = containers.clone().into();
+            if let Some(policy) = &policy {
+                pod.resolver.policy.clone_from(policy);
+            }
+        }
+    }
+}
+
+fn is_connected(container: &Container, settings: &Settings) -> bool {
+    let url = Flags::from_container(container, Some(NODE)).text(Flag::PrometheusUrl);
+    url.is_ok_and(|url| validate_url(&url, NODE, settings).is_ok())
+}
+
+/// The flags that the steps set.
+fn needed(container: &Container, settings: &Settings) -> Vec<(Flag, String)> {
+    let current = Flags::from_container(container, Some(NODE));
+
+    // The selector is set only together with the URL, or after it. Alone, it would let kured reboot undrained nodes.
+    let mut flags = if is_connected(container, settings) { Vec::new() } else { missing(container, settings) };
+    if current.supports_drain_selector() && current.text(Flag::DrainPodSelector).unwrap_or_default() != DRAIN_SELECTOR {
+        flags.push((Flag::DrainPodSelector, DRAIN_SELECTOR.to_owned()));
+    }
+    flags
+}
+
 /// `None` if the DaemonSet is not kured's, or needs no change.
 fn steps_for(set: &DaemonSet, facts: &Facts, settings: &Settings) -> Option<Vec<Step>> {
     let container = kured_container(set)?;
-    let current = Flags::from_container(container, Some(NODE));
-    let is_connected = current.text(Flag::PrometheusUrl).is_ok_and(|url| validate_url(&url, NODE, settings).is_ok());
-
-    // The selector is set only together with the URL, or after it. Alone, it would let kured reboot undrained nodes.
-    let mut flags = if is_connected { Vec::new() } else { missing(container, settings) };
-    let selector = current.text(Flag::DrainPodSelector).unwrap_or_default();
-    let sets_selector = current.supports_drain_selector() && selector != DRAIN_SELECTOR;
-    if sets_selector {
-        flags.push((Flag::DrainPodSelector, DRAIN_SELECTOR.to_owned()));
-    }
+    let flags = needed(container, settings);
     if flags.is_empty() {
         return None;
     }
@@ -94,13 +131,15 @@ fn steps_for(set: &DaemonSet, facts: &Facts, settings: &Settings) -> Option<Vec<
         }
     }
 
+    let selector = Flags::from_container(container, Some(NODE)).text(Flag::DrainPodSelector).unwrap_or_default();
+    let sets_selector = flags.iter().any(|(flag, _)| *flag == Flag::DrainPodSelector);
     if sets_selector && !selector.is_empty() {
         let _ =
             write!(first, " This replaces its --drain-pod-selector {selector}; set that again if you remove maint.");
     }
 
     let name = set.metadata.full_name();
-    let text = if is_connected {
+    let text = if is_connected(container, settings) {
         format!(
             "Let kured leave the drain to maint (DaemonSet {name}), so that pods can stay for a reboot.{first}{how}"
         )

@@ -30,7 +30,7 @@ pub struct Review {
     pub bypasses: Vec<String>,
     /// The pods that depend on the host data or the address of their nodes, each with the advice to pin it.
     pub unpinned: Vec<Unpinned>,
-    /// The workloads that stay for their data or block their nodes, each with the drain rule that lets it move.
+    /// The workloads that block their nodes because of what they would lose, each with the drain rule that lets it move.
     pub rules: Vec<AcceptingRule>,
     /// What a reboot can cost pods although no gate warns of it, one sentence for each kind.
     pub risks: Vec<String>,

@@ -51,10 +51,11 @@ pub(super) fn steps(input: &ValuesInput<'_>, file: &Values, image: Option<&Image
         return steps;
     }
 
+    // Until kured leaves the drain to maint, a pod that should stay on its node blocks the first reboot.
+    steps.extend(kured_flags::steps(facts, input.installed.unwrap_or(&file.config.settings)));
     if input.installed.is_none() || facts.maintenances.valid().all(|run| run.phase != Phase::Succeeded) {
         steps.push(Step { is_first_reboot: true, ..Step::new("Reboot a node.", [command!("maint reboot NODE")]) });
     }
-    steps.extend(kured_flags::steps(facts, input.installed.unwrap_or(&file.config.settings)));
 
     let words = if input.installed.is_none_or(|settings| settings.mode == Mode::Observe) {
         format!(

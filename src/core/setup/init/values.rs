@@ -9,7 +9,7 @@ use super::{
 use crate::api::{Reason, Status};
 use crate::config::Settings;
 use crate::facts::{Deployment, Distribution, Facts, Listed};
-use crate::kured::{LockLocation, LockLocations, find_locks, is_gated};
+use crate::kured::{LockLocation, LockLocations, find_locks};
 use crate::preview::obstacles::DNS_SHORTAGES;
 
 /// What the values are derived from.
@@ -44,7 +44,9 @@ pub struct Values {
     pub warnings: Vec<String>,
     /// The remaining steps, in order.
     pub steps: Vec<Step>,
-    /// The problems that the values or the steps resolve.
+    /// Whether the steps connect each kured that needs it.
+    pub connects_kured: bool,
+    /// The problems that the values resolve.
     resolved: Vec<Reason>,
 }
 
@@ -64,6 +66,7 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
         config: propose(&input.init),
         warnings: image.as_ref().and_then(|image| image.architecture_warning(facts)).into_iter().collect(),
         steps: Vec::new(),
+        connects_kured: false,
         resolved: Vec::new(),
     };
     let has_action = facts.nodes.valid().any(|node| node.distribution != Distribution::Talos);
@@ -93,6 +96,7 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
         "Tests DNS on a node after its reboot. It lets maint create unprivileged pods in the namespace maint-canary.",
         "canary:\n  enabled: true",
     );
+    file.add("To get messages in Slack, add the URL of an incoming webhook.", "# secrets:\n#   slack-url: https://...");
     triggers::offer_uptime(&mut file.config, facts);
     file.config.add(
         "The canary uses the image on the node. With a registry, true also tests that the node can pull.",
@@ -104,14 +108,12 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
     let needs_trigger = triggers::leaves_nodes_out(facts, &file.config)
         && input.installed.is_none_or(|settings| !settings.requests.has_trigger_without_file());
     file.steps = steps(input, &file, image.as_ref(), needs_trigger);
-    if has_action && !is_gated(facts, &file.config.settings) {
-        file.resolved.extend([Reason::KuredNotGated, Reason::KuredPeriodTooLong]);
-    }
+    file.connects_kured = has_action;
     file
 }
 
 impl Values {
-    /// Whether a problem is gone once the values are installed and the steps are done.
+    /// Whether a problem is gone once the values are installed.
     pub fn resolves(&self, obstacle: &Obstacle) -> bool {
         self.resolved.contains(&obstacle.reason)
     }

@@ -119,7 +119,7 @@ fn the_change_of_init_connects_kured_wherever_its_flags_were_set() {
         [(Flag::StartTime, "2:00"), (Flag::EndTime, "2:10"), (Flag::RebootDays, "sat"), (Flag::TimeZone, "CET")];
     for mut values in in_each_place(&[WRONG.as_slice(), &window].concat()) {
         let facts = installed(&values).case().facts;
-        let init = InitInput { facts: &facts, namespace: "maint", context: None, now: now() };
+        let init = InitInput { facts: &facts, namespace: "maint", context: None, zone: None, now: now() };
         let prometheuses = &crate::testing::absent();
         let steps = init::values(&ValuesInput { init, image: None, prometheuses, installed: None, chart: None }).steps;
         let step = steps.iter().find(|step| step.text.starts_with("Connect kured")).expect("a step");

@@ -284,7 +284,8 @@ fn with_node_labels(labels: &serde_json::Value) -> World {
 fn the_servers_of_microk8s_are_proposed_and_never_ignored() {
     let mut world = with_node_labels(&json!({"node.kubernetes.io/microk8s-controlplane": "microk8s-controlplane"}));
     let case = world.case();
-    let input = super::super::InitInput { facts: &case.facts, namespace: "maint", context: None, now: now() };
+    let input =
+        super::super::InitInput { facts: &case.facts, namespace: "maint", context: None, zone: None, now: now() };
     let mut proposal = super::super::propose(&input);
     assert!(proposal.text.contains("MicroK8s with 3 nodes (3 in the control plane)"), "{}", proposal.text);
     assert_eq!(proposal.settings.control_plane.api_servers["worker2"], "10.0.0.2:16443");

@@ -12,7 +12,7 @@ const IMAGE: &str = "maint.invalid/maint:amd64-3f9c";
 
 fn values_in(world: &mut World, image: Option<&str>, installed: Option<&Settings>, chart: Option<&str>) -> Values {
     let (facts, image) = (world.case().facts, image.map(|name| name.parse().expect("an image")));
-    let init = InitInput { facts: &facts, namespace: "ops", context: None, now: now() };
+    let init = InitInput { facts: &facts, namespace: "ops", context: None, zone: None, now: now() };
     values(&ValuesInput { init, image: image.as_ref(), prometheuses: &absent(), installed, chart })
 }
 
@@ -195,7 +195,7 @@ fn commands_reach_the_same_cluster_and_keep_text_as_text() {
     let steps = values_of(&mut world).steps;
     let lines = steps.iter().skip(1).flat_map(|step| &step.lines);
     let lines: Vec<String> = lines.map(|line| render(&line.to_string(), &options).into_owned()).collect();
-    let [install, reboot, kured, wait, _] = lines.as_slice() else { panic!("{lines:#?}") };
+    let [install, kured, wait, reboot, _] = lines.as_slice() else { panic!("{lines:#?}") };
     assert!(
         install.starts_with("helm --kube-context '`id`' upgrade --install maint deploy/chart -n ops "),
         "{install}"
@@ -209,8 +209,8 @@ fn commands_reach_the_same_cluster_and_keep_text_as_text() {
 fn a_change_in_git_is_followed_by_a_step_that_waits() {
     let mut world = with_kured(json!({"kustomize.toolkit.fluxcd.io/name": "infra"}), json!([]));
     let values = values_of(&mut world);
-    assert_eq!(outline(&values), "Load Read Reboot Connect Once For");
-    assert_eq!(values.steps[4].lines, ["kubectl -n kube-system rollout status daemonset kured"]);
+    assert_eq!(outline(&values), "Load Read Connect Once Reboot For");
+    assert_eq!(values.steps[3].lines, ["kubectl -n kube-system rollout status daemonset kured"]);
 }
 
 #[test]
@@ -227,10 +227,10 @@ fn an_installation_gets_only_the_steps_that_remain() {
     let mut world = with_kured(json!({}), json!([]));
     let mut installed = Settings { image: Some(IMAGE.to_owned()), namespace: "ops".to_owned(), ..Settings::default() };
     let values = values_in(&mut world, None, Some(&installed), None);
-    assert_eq!(outline(&values), "Reboot Connect For");
+    assert_eq!(outline(&values), "Connect Reboot For");
     assert!(values.text.contains("tag: \"amd64-3f9c\"") && is_on(&values, "surge"), "{}", values.text);
     let upgrade = values_in(&mut world, Some("maint.invalid/maint:new"), Some(&installed), None);
-    assert_eq!(outline(&upgrade), "Load Copy Reboot Connect For");
+    assert_eq!(outline(&upgrade), "Load Copy Connect Reboot For");
 
     let run = json!({"metadata": {"name": "r"}, "spec": {"nodeName": "worker2"}, "status": {"phase": "Succeeded"}});
     world.set(crate::api::SourceId::Maintenances, &[run]);
