@@ -14,7 +14,7 @@ use crate::tidy::{assert_none, files, read_text, relative_path};
 const FIRST_NIGHT: &str = "runbooks/guide/first-night.md";
 
 /// The first code block of a page that contains the text.
-fn block(page: &str, text: &str) -> String {
+pub(super) fn block(page: &str, text: &str) -> String {
     let page = read_text(&root().join(page));
     let mut blocks = page.split("```").skip(1).step_by(2).filter_map(|block| Some(block.split_once('\n')?.1));
     blocks.find(|block| block.contains(text)).unwrap_or_else(|| panic!("no block has {text}")).to_owned()
@@ -35,28 +35,23 @@ fn edited(values: &str, excerpt: &str) -> String {
 /// What `maint init` writes for the image with the tag `old`, after the first step of the first night.
 fn values_of_the_first_night() -> String {
     let written = maint(&["init", "--values", "--image", "maint.invalid/maint:old", "--from", DUMP]).stdout;
-    edited(&written, &block(FIRST_NIGHT, "configToml:")) + &block(FIRST_NIGHT, "slack-url:")
+    written + &block(FIRST_NIGHT, "slack-url:")
 }
 
 #[test]
 #[ignore = "needs helm and python3"]
 fn a_setting_that_is_changed_after_the_first_night_takes_effect() {
     let approval = block(FIRST_NIGHT, "mode = \"approve\"");
-    let text = edited(&values_of_the_first_night(), &format!("  {approval}  days = [\"sat\"]"));
+    let text =
+        edited(&values_of_the_first_night(), &format!("  {approval}  days = [\"sat\"]\n  zone = \"Europe/Berlin\""));
     let values: Value = serde_saphyr::from_str(&text).expect("YAML");
 
     let found = settings(&chart("maint", &values), "maint");
-    let expected = "mode = 'approve'\nnotify.slack = [{ name = 'ops', url_file = '/etc/maint/secrets/slack-url' }]\n\
+    let expected = "mode = 'approve'\nnotify.slack = [{ name = 'slack', url_file = '/etc/maint/secrets/slack-url' }]\n\
         windows = [{ name = 'nightly', days = ['sat'], start = '02:00', end = '05:00', zone = 'Europe/Berlin' }]";
     let expected = Settings::parse(expected, "expected").expect("valid");
     assert_eq!((found.mode, found.windows, found.notify), (expected.mode, expected.windows, expected.notify));
     assert_eq!(overridden("maint", &values), [""; 0]);
-}
-
-#[test]
-fn the_settings_of_the_first_night_are_valid_alone() {
-    let values: Value = serde_saphyr::from_str(&block(FIRST_NIGHT, "configToml:")).expect("YAML");
-    Settings::parse(values["configToml"].as_str().expect("TOML"), FIRST_NIGHT).expect("valid");
 }
 
 #[test]
@@ -87,15 +82,35 @@ call="${0##*/} $*"
 echo "$call" >>calls
 [[ $call != $FAILING ]] || exit 7
 case $call in
-  archive*) echo maint.invalid/maint:new ;;
+  archive*) echo "maint.invalid/maint:$TAG" ;;
   "maint init"*) exec "$MAINT" "$@" --from "$DUMP" ;;
   ssh*) while read -r -t 0.05; do :; done ;;
 esac
 "#;
 
-/// Pastes the upgrade. Returns its exit code, the first two words of each call, and the values afterward.
-fn upgrade(shell: &str, values: &str, failing: &str) -> (Option<i32>, Vec<String>, String) {
-    let (folder, path) = folder(&[("values.yaml", values)]);
+/// The upgrade in the manual of release 0.8.0, which users have in their scripts.
+const RELEASED_UPGRADE: &str = r#"(
+  set -eo pipefail
+  image=$(deploy/image/archive --install-cli)
+  load=$(maint init --values --image "$image" -o json |
+    jq -r '.steps[].lines[] | select(startswith("scp ")) + " || exit"')
+  sh -xc "$load"
+  sed -i "/^image:/,/^[a-z]/s/^  tag: .*/  tag: \"${image##*:}\"/" values.yaml
+  grep "^  tag: \"${image##*:}\"" values.yaml
+  helm upgrade maint deploy/chart -n maint -f values.yaml --wait
+  maint doctor
+)
+"#;
+
+/// The exit code of an upgrade, the first two words of each call, and the values afterward.
+type Upgraded = (Option<i32>, Vec<String>, String);
+
+fn upgrade(values: &str, failing: &str, tag: &str) -> Upgraded {
+    paste_upgrade(&block("deploy/README.md", "deploy/upgrade"), "bash", values, failing, tag)
+}
+
+fn paste_upgrade(commands: &str, shell: &str, values: &str, failing: &str, tag: &str) -> Upgraded {
+    let (folder, path) = folder(&[("values.yaml", values), ("calls", "")]);
     for name in ["deploy/image/archive", "bin/maint", "bin/scp", "bin/ssh", "bin/helm"] {
         let program = folder.path().join(name);
         fs::create_dir_all(program.parent().expect("a folder")).expect("created");
@@ -103,11 +118,13 @@ fn upgrade(shell: &str, values: &str, failing: &str) -> (Option<i32>, Vec<String
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("executable");
     }
 
+    fs::copy(root().join("deploy/upgrade"), folder.path().join("deploy/upgrade")).expect("copied");
+
     let status = Command::new("python3")
         .arg(root().join("tests/nodes/terminal.py"))
-        .args(["--shell", shell, "--timeout", "60", &block("deploy/README.md", "--install-cli")])
+        .args(["--shell", shell, "--timeout", "60", commands])
         .env_clear()
-        .envs([("HOME", path.as_str()), ("FAILING", failing), ("MAINT", env!("CARGO_BIN_EXE_maint"))])
+        .envs([("HOME", path.as_str()), ("FAILING", failing), ("TAG", tag), ("MAINT", env!("CARGO_BIN_EXE_maint"))])
         .env("DUMP", root().join(DUMP))
         .env("PATH", format!("{path}/bin:/usr/bin:/bin"))
         .current_dir(&path)
@@ -136,18 +153,35 @@ fn the_upgrade_changes_only_the_tag_and_stops_at_the_first_failure() {
         ("maint init *", 7, 2, &old),
         ("scp * worker1:*", 7, 3, &old),
         ("ssh -t worker2 *", 7, 6, &old),
-        ("helm *", 7, 9, &new),
+        ("helm upgrade *", 7, 9, &new),
     ];
-    for shell in ["bash", "zsh"] {
-        for (failing, code, count, values) in rows {
-            let found = upgrade(shell, &old, failing);
+    for (failing, code, count, values) in rows {
+        let found = upgrade(&old, failing, "new");
+        assert_eq!((found.0, &found.2), (Some(code), values), "{failing}");
+        assert_eq!(found.1, [&["helm status"], &all[..count]].concat(), "{failing}");
+
+        for shell in ["bash", "zsh"] {
+            let found = paste_upgrade(RELEASED_UPGRADE, shell, &old, failing, "new");
             assert_eq!((found.0, &found.2), (Some(code), values), "{shell}: {failing}");
             assert_eq!(found.1, all[..count], "{shell}: {failing}");
         }
+    }
+}
 
+#[test]
+#[ignore = "needs jq and python3"]
+fn an_upgrade_that_cannot_succeed_changes_nothing() {
+    let old = values_of_the_first_night();
+    // The values, the call that fails, the new tag, and the number of calls.
+    let rows = [
         // Helm would keep the old image.
-        let (code, calls, _) = upgrade(shell, "image: {repository: maint.invalid/maint, tag: old}\n", "nothing");
-        assert_eq!((code, calls.len()), (Some(1), 8), "{shell}");
+        ("image: {repository: maint.invalid/maint, tag: old}\n", "nothing", "new", 0),
+        (old.as_str(), "helm status *", "new", 1),
+        (old.as_str(), "nothing", "arm64-new", 3),
+    ];
+    for (values, failing, tag, count) in rows {
+        let (code, calls, after) = upgrade(values, failing, tag);
+        assert_eq!((code, calls.len(), after.as_str()), (Some(1), count, values), "{calls:?}");
     }
 }
 
@@ -159,6 +193,7 @@ echo "$call" >>"$TMPDIR/calls"
 case $call in
   "curl -fLO"*) echo "$DOWNLOAD" >k3s ;;
   curl*) echo "$(echo program | sha256sum | cut -c-64)  k3s" && echo "$(sha256sum </dev/null | cut -c-64)  k3s-arm64" ;;
+  "kubectl get node "*) if [[ $3 == "$ARM_NODE" ]]; then echo arm64; else echo amd64; fi ;;
   "kubectl get"*) jq -n 'def node(name; role; version): {metadata: {name: name, labels: {(role): "true"}},
       status: {nodeInfo: {kubeletVersion: version}}};
     {items: [node("a"; "agent"; "old"), node("c"; "agent"; "vX.Y.Z+k3s1"),
@@ -167,7 +202,7 @@ esac
 "#;
 
 /// Pastes the update of k3s. Returns its exit code, and the node and the unit of each `maint run`.
-fn update_k3s(shell: &str, download: &str, failing: &str) -> (Option<i32>, Vec<String>) {
+fn update_k3s(shell: &str, download: &str, failing: &str, arm_node: &str) -> (Option<i32>, Vec<String>) {
     let (folder, path) = folder(&[("calls", "")]);
     for name in ["curl", "kubectl", "maint", "scp"] {
         let program = folder.path().join(name);
@@ -185,7 +220,7 @@ fn update_k3s(shell: &str, download: &str, failing: &str) -> (Option<i32>, Vec<S
             &block("runbooks/guide/updates.md", "--scope service-restart --yes"),
         ])
         .env("PATH", format!("{path}:{}", std::env::var("PATH").expect("a PATH")))
-        .envs([("TMPDIR", path.as_str()), ("DOWNLOAD", download), ("FAILING", failing)])
+        .envs([("TMPDIR", path.as_str()), ("DOWNLOAD", download), ("ARM_NODE", arm_node), ("FAILING", failing)])
         .output()
         .expect("Python runs");
 
@@ -210,9 +245,10 @@ fn the_update_of_k3s_begins_with_the_servers_and_ends_at_a_failure() {
     ];
     for shell in ["bash", "zsh"] {
         for (download, failing, code, runs) in rows {
-            let (actual_code, actual_runs) = update_k3s(shell, download, failing);
+            let (actual_code, actual_runs) = update_k3s(shell, download, failing, "");
             assert_eq!(actual_code, Some(code), "{shell}: {download}, {failing}");
             assert_eq!(actual_runs, all[..runs], "{shell}: {download}, {failing}");
         }
+        assert_eq!(update_k3s(shell, "program", "nothing", "z"), (Some(1), vec![all[0].to_owned()]), "{shell}");
     }
 }

@@ -15,7 +15,10 @@ PATH=/nonexistent
 /// The commands that a shell would run. Those of a pipeline start in any order.
 fn commands(shell: &[&str], block: &str) -> Vec<String> {
     // A command with a path would not be looked up.
-    let block = block.replace("deploy/image/", "deploy-image-").replace("tests/nodes/", "tests-nodes-");
+    let block = block
+        .replace("deploy/image/", "deploy-image-")
+        .replace("deploy/upgrade", "deploy-upgrade")
+        .replace("tests/nodes/", "tests-nodes-");
     let (_folder, home) = folder(&[("input", &format!("{RECORDER}{block}\nexit\n")), ("commands", "")]);
     // Without a terminal of its own, an interactive shell reads the file.
     Command::new("setsid")

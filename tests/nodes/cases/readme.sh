@@ -78,7 +78,7 @@ old_images=$(images_of_replicas)
 settings=$(as_user "maint config show 2>/dev/null")
 cp "$CHECKOUT/values.yaml" "$CHECKOUT/values.before"
 echo "the next release" >>"$BUILT"
-as_user "$(with_test_ca "$(documented README.md --install-cli)")" | tee "$CHECKOUT/screen"
+as_user "$(documented README.md deploy/upgrade) --ca-file $STATE/receiver-ca.crt" | tee "$CHECKOUT/screen"
 # A command that replaces the file would lose the user's edits.
 lacks "> values.yaml" <"$CHECKOUT/screen"
 

@@ -37,6 +37,10 @@ END
 upgrade=$(recipe updates service-restart | sed "s/version=v[^ ]*/version=$new/")
 pods=$(kubectl -n shop get pods -o 'jsonpath={.items[*].metadata.uid}')
 
+cp "$LAPTOP"/release/sha256sum-{amd64,arm64}.txt
+expect 1 "worker1 is amd64, not arm64" paste "${upgrade/file=k3s arch=amd64/file=k3s-arm64 arch=arm64}"
+expect 1 "" on worker1 test -e /run/k3s.new
+
 on worker2 touch /run/restart-fails
 ! paste "$upgrade" || fail "the recipe succeeded although a restart failed"
 assert_equal "$(version_of worker1) $(version_of worker2) $(version_of worker3)" "$new $old $old"
