@@ -6,6 +6,7 @@ mod cargo;
 mod chromium;
 mod flux;
 mod helm;
+mod inhibition;
 mod init;
 mod kyverno;
 #[cfg(target_os = "linux")]

@@ -24,6 +24,17 @@ spec:
             summary: A maintenance run is held.
             description: A node could not be verified, and no other run starts.
             runbook: maint explain Held
+        # The ranges bridge a change of the leader. A phase that has lasted an hour is no longer an ordinary reboot.
+        - alert: MaintRunInFlight
+          expr: >-
+            max(max_over_time(maint_run_phase{phase!~"Pending|Held"}[10m])) > 0
+            unless max(last_over_time(maint_run_phase{phase="Held"}[10m])) > 0
+            unless time() - min(maint_run_phase_since_timestamp_seconds{phase!="Pending"}) > 3600
+          labels: {namespace: maint, severity: info}
+          annotations:
+            summary: A node is being maintained, or was in the last ten minutes.
+            description: No action is needed. An inhibit rule can keep the alerts of that reboot quiet.
+            runbook: maint explain notifications/keep-a-good-night-quiet
         - alert: MaintNodeNotBack
           expr: time() - min(maint_run_phase_since_timestamp_seconds{phase="Returning"}) > 900
           for: 1m

@@ -17,16 +17,20 @@ use serde_json::{Value, json};
 use crate::support::folder;
 
 /// An Alertmanager without clustering, which is killed on drop.
-struct Alertmanager {
+pub(super) struct Alertmanager {
     process: Child,
-    url: String,
+    pub(super) url: String,
     http: HttpFetch,
     _folder: tempfile::TempDir,
 }
 
 impl Alertmanager {
     async fn start() -> Self {
-        let (folder, path) = folder(&[("config.yaml", "route: {receiver: none}\nreceivers: [{name: none}]\n")]);
+        Self::with_config("route: {receiver: none}\nreceivers: [{name: none}]\n").await
+    }
+
+    pub(super) async fn with_config(config: &str) -> Self {
+        let (folder, path) = folder(&[("config.yaml", config)]);
         let address = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("a port");
         let process = Command::new("prometheus-alertmanager")
             .args([format!("--config.file={path}/config.yaml"), format!("--storage.path={path}/data")])
@@ -54,7 +58,7 @@ impl Alertmanager {
     }
 
     /// The sorted names of the firing alerts that are not silenced.
-    async fn audible(&self) -> Vec<String> {
+    pub(super) async fn audible(&self) -> Vec<String> {
         let alerts = self.call(Method::GET, "alerts?silenced=false", None).await;
         let mut names: Vec<String> =
             alerts.iter().map(|alert| alert["labels"]["alertname"].as_str().expect("a name").to_owned()).collect();

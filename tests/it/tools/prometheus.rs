@@ -26,6 +26,17 @@ const ALERTS: &[(&str, Series, Series)] = &[
     ("MaintAbsent", &["leader=0"], &["leader{pod='a'}=0", "leader{pod='b'}=1"]),
     ("MaintAbsent", &[], &["leader=1"]),
     ("MaintRunHeld", &["run_phase{phase='Held'}=1"], &["run_phase{phase='Held'}=0", "run_phase{phase='Draining'}=1"]),
+    ("MaintRunInFlight", &["run_phase{phase='Draining'}=1"], &["run_phase{phase='Pending'}=1"]),
+    (
+        "MaintRunInFlight",
+        &["run_phase{phase='Returning'}=1", "run_phase{phase='Held'}=0"],
+        &["run_phase{phase='Returning'}=1", "run_phase{phase='Held'}=1"],
+    ),
+    (
+        "MaintRunInFlight",
+        &["run_phase{phase='Returning'}=1", "run_phase_since_timestamp_seconds{phase='Returning'}=0+60"],
+        &["run_phase{phase='Returning'}=1", "run_phase_since_timestamp_seconds{phase='Returning'}=0"],
+    ),
     (
         "MaintNodeNotBack",
         &["run_phase_since_timestamp_seconds{phase='Returning'}=0"],
@@ -113,7 +124,27 @@ fn rule_test(alert: &str, series: Series, fires: bool) -> Value {
     let at = if alert == "MaintHalted" { "25h" } else { "7h" };
     let check = |at, fires: bool| json!({"expr": expr, "eval_time": at, "exp_samples": [{"value": u8::from(fires)}]});
     let series: Vec<Value> = series.iter().map(input).collect();
-    json!({"interval": "1m", "input_series": series, "promql_expr_test": [check("0m", false), check(at, fires)]})
+    let mut checks = vec![check(at, fires)];
+    // It must inhibit other alerts before they are sent. The others wait until their cause has lasted.
+    if alert != "MaintRunInFlight" {
+        checks.push(check("0m", false));
+    }
+    json!({"interval": "1m", "input_series": series, "promql_expr_test": checks})
+}
+
+/// No replica leads from minute 4 to minute 11, as while the only server reboots. The run ends in minute 16.
+fn change_of_leader() -> Value {
+    let series = json!([
+        {"series": "maint_run_phase{pod='a', phase='Acting'}", "values": "1x3 stale"},
+        {"series": "maint_run_phase{pod='b', phase='Verifying'}", "values": "_x12 1x3 0x20"},
+    ]);
+    let expr = "count(ALERTS{alertname='MaintRunInFlight', alertstate='firing'}) or vector(0)";
+    let mut checks = Vec::new();
+    for minute in 0..30 {
+        let fires = u8::from(minute < 26);
+        checks.push(json!({"expr": expr, "eval_time": format!("{minute}m"), "exp_samples": [{"value": fires}]}));
+    }
+    json!({"interval": "1m", "input_series": series, "promql_expr_test": checks})
 }
 
 #[test]
@@ -126,7 +157,7 @@ fn each_alert_fires_and_stays_silent() {
     let both = |(alert, firing, silent): &(&str, Series, Series)| {
         [rule_test(alert, firing, true), rule_test(alert, silent, false)]
     };
-    let tests: Vec<Value> = ALERTS.iter().flat_map(both).collect();
+    let tests: Vec<Value> = ALERTS.iter().flat_map(both).chain([change_of_leader()]).collect();
     let tests = json!({"rule_files": ["rules.yaml"], "evaluation_interval": "2m", "tests": tests});
     let (_folder, path) = folder(&[("rules.yaml", &rules.to_string()), ("tests.yaml", &tests.to_string())]);
     let output = Command::new("promtool").args(["test", "rules", "tests.yaml"]).current_dir(path).output();
@@ -135,20 +166,25 @@ fn each_alert_fires_and_stays_silent() {
 }
 
 /// A Prometheus on loopback, which is killed on drop.
-struct Prometheus {
+pub(super) struct Prometheus {
     process: Child,
     address: String,
     _folder: tempfile::TempDir,
 }
 
 impl Prometheus {
-    fn start(targets: &[String]) -> Self {
-        let job = json!({"job_name": "maint", "scrape_interval": "200ms", "static_configs": [{"targets": targets}]});
-        let (folder, path) = folder(&[("config.yaml", &json!({"scrape_configs": [job]}).to_string())]);
+    pub(super) fn start(targets: &[String], rules: &Value, alertmanagers: &[&str]) -> Self {
+        let config = json!({
+            "global": {"scrape_interval": "200ms", "evaluation_interval": "500ms"},
+            "scrape_configs": [{"job_name": "maint", "static_configs": [{"targets": targets}]}],
+            "rule_files": ["rules.yaml"],
+            "alerting": {"alertmanagers": [{"static_configs": [{"targets": alertmanagers}]}]},
+        });
+        let (folder, path) = folder(&[("config.yaml", &config.to_string()), ("rules.yaml", &rules.to_string())]);
         let address = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("a port").to_string();
         let process = Command::new("prometheus")
             .args([format!("--config.file={path}/config.yaml"), format!("--storage.tsdb.path={path}/data")])
-            .arg(format!("--web.listen-address={address}"))
+            .args([format!("--web.listen-address={address}"), "--rules.alert.resend-delay=2s".to_owned()])
             .stderr(Stdio::null())
             .spawn()
             .expect("prometheus runs");
@@ -163,7 +199,7 @@ impl Prometheus {
         serde_json::from_slice::<Vec<Value>>(&output.stdout).is_ok_and(|series| !series.is_empty())
     }
 
-    fn wait_for(&self, query: &str) {
+    pub(super) fn wait_for(&self, query: &str) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
         let found = (0..120).any(|_| {
             runtime.block_on(async { Clock::real().sleep(Duration::from_millis(500)).await });
@@ -181,10 +217,10 @@ impl Drop for Prometheus {
 }
 
 /// The latest metrics of each replica.
-type Pages = Arc<Mutex<Vec<String>>>;
+pub(super) type Pages = Arc<Mutex<Vec<String>>>;
 
 /// Serves the metrics of one replica until the tests end, and returns the address.
-fn serve(pages: Pages, replica: usize) -> String {
+pub(super) fn serve(pages: Pages, replica: usize) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("an address").to_string();
     let respond = move |mut stream: TcpStream| {
@@ -223,7 +259,7 @@ impl DemoOutput for Exporter<'_> {
 #[ignore = "needs prometheus"]
 fn every_dashboard_query_has_data_after_a_night() {
     let pages = Pages::default();
-    let prometheus = Prometheus::start(&[serve(pages.clone(), 0), serve(pages.clone(), 1)]);
+    let prometheus = Prometheus::start(&[serve(pages.clone(), 0), serve(pages.clone(), 1)], &json!({}), &[]);
     prometheus.wait_for("sum(up) == 2");
     demo::runtime().expect("a runtime").block_on(async {
         let start = "2026-11-30T02:00:00Z".parse().expect("a time");
