@@ -20,7 +20,7 @@ pub struct Expiry {
     /// How long it lasts, such as 12h or 2d [default: until you remove it]
     #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration, conflicts_with = "until")]
     duration: Option<SignedDuration>,
-    /// When it expires: a time such as 2026-12-05T08:00:00Z, or a duration
+    /// When it expires: a time such as 2026-12-05T08:00:00Z, a last day in the windows' zone, or a duration
     #[arg(long, value_name = "WHEN")]
     until: Option<Until>,
 }
@@ -28,9 +28,10 @@ pub struct Expiry {
 impl Expiry {
     /// The end; `None` if there is none.
     /// Fails if it is not in the future.
-    pub fn instant(&self, now: Timestamp) -> Result<Option<Timestamp>, Failure> {
+    pub fn instant(&self, now: Timestamp, settings: &Settings) -> Result<Option<Timestamp>, Failure> {
         let until = self.duration.map(Until::For).or(self.until);
-        until.map(|until| until.instant(now)).transpose().map_err(Failure::usage)
+        let zone = settings.zone().cloned().unwrap_or(maint_core::config::Zone::UTC);
+        until.map(|until| until.instant(now, &zone)).transpose().map_err(Failure::usage)
     }
 }
 

@@ -15,7 +15,6 @@ const FIRST_STEPS: &str = "\
 Examples:
   maint demo  watch a simulated night
   maint init --values  prepare the installation
-  maint check worker2 --manual  check whether a node can be rebooted now
   maint reboot worker2  drain, reboot and verify a node
   maint help reboot  show the options and examples of a subcommand";
 
@@ -62,11 +61,12 @@ const COMMON_OPTIONS: &str = "`maint help --all` lists the common options, such 
 /// Ends `maint --help`.
 const MORE: &str = "`maint help --all` lists all subcommands, the common options and the exit codes.";
 
-/// The error for `--force`, which clap would advise to pass as a value.
-const NO_FORCE: &str = "\
-error: unexpected argument '--force' found
-  hint: --override GATE=WHY passes one gate, and --yes skips the question
-";
+/// Options that other tools have, the subcommands on which users try them, and what to use. clap's own advice for them
+/// would mislead.
+const FOREIGN_OPTIONS: &[(&str, &[&str], &str)] = &[
+    ("--force", &["reboot", "run"], "--override GATE=WHY passes one gate, and --yes skips the question"),
+    ("--pre", &["check"], "`maint doctor --pre` checks a cluster before the installation"),
+];
 
 /// A subcommand that is easily taken for another, the mistake that shows it, and what the user may have meant.
 const MIX_UPS: &[(&str, ErrorKind, &str)] = &[
@@ -99,7 +99,10 @@ const SYNONYMS: &[(&[&str], &str)] = &[
     ),
     (&["unhold"], "`maint release NODE` ends a hold"),
     (&["cordon", "exclude"], "`maint hold NODE` keeps maint away from a node"),
-    (&["drain", "exec"], "`maint run NODE -- COMMAND` drains a node and runs a command; `maint plan NODE` previews it"),
+    (
+        &["drain", "exec"],
+        "`maint run NODE --scope reboot -- COMMAND` drains a node and runs a command; `maint plan NODE` previews it",
+    ),
     (&["poweroff", "power-off"], "`maint shutdown` stops all applications before the whole cluster is switched off"),
     (&["restart"], "`maint reboot NODE` drains, reboots and verifies a node"),
     (&["abort", "delete"], "`maint cancel NODE` cancels a run"),
@@ -231,7 +234,7 @@ pub fn report(error: &clap::Error) -> Exit {
         std::env::args_os().skip(1).filter_map(|word| word.into_string().ok()).find(|word| is_subcommand(word));
     let text = match (error.get(ContextKind::InvalidSubcommand), subcommand) {
         (Some(word), None) if error.kind() == ErrorKind::InvalidSubcommand => unknown(&word.to_string()).to_string(),
-        (_, Some(subcommand)) if is_forced_run(error, &subcommand) => NO_FORCE.to_owned(),
+        (_, Some(subcommand)) if let Some(text) = foreign_option(error, &subcommand) => text,
         (_, subcommand) => {
             let text = if stream.has_color() { error.render().ansi().to_string() } else { error.render().to_string() };
             text + &mix_up(error, &subcommand.unwrap_or_default()).unwrap_or_default()
@@ -243,11 +246,16 @@ pub fn report(error: &clap::Error) -> Exit {
     }
 }
 
-/// Whether the mistake is `--force` on a subcommand that requests a run.
-fn is_forced_run(error: &clap::Error, subcommand: &str) -> bool {
-    error.kind() == ErrorKind::UnknownArgument
-        && error.get(ContextKind::InvalidArg).is_some_and(|argument| argument.to_string() == "--force")
-        && matches!(subcommand, "reboot" | "run")
+/// The error for one of [`FOREIGN_OPTIONS`].
+fn foreign_option(error: &clap::Error, subcommand: &str) -> Option<String> {
+    if error.kind() != ErrorKind::UnknownArgument {
+        return None;
+    }
+    let argument = error.get(ContextKind::InvalidArg)?.to_string();
+    let (.., hint) = FOREIGN_OPTIONS
+        .iter()
+        .find(|(option, subcommands, _)| *option == argument && subcommands.contains(&subcommand))?;
+    Some(format!("error: unexpected argument '{argument}' found\n  hint: {hint}\n"))
 }
 
 /// The hint for a node that a subcommand needs or does not take. A misspelled option is another mistake.

@@ -2,9 +2,9 @@
 
 /// The subcommands of `maint --help`.
 pub const EVERYDAY: &[(&str, &[&str])] = &[
-    ("See what is happening", &["status", "history", "explain"]),
-    ("Check a cluster (read-only)", &["check", "post-check", "doctor"]),
-    ("Maintain nodes", &["reboot", "resume", "cancel", "shutdown"]),
+    ("See what is happening", &["status", "show", "history", "report", "explain"]),
+    ("Check a cluster (read-only)", &["check", "plan", "post-check", "doctor"]),
+    ("Maintain nodes", &["reboot", "resume", "cancel", "shutdown", "start"]),
     ("Pause", &["halt", "unhalt"]),
 ];
 

@@ -1,5 +1,7 @@
 //! Parses durations (`10m`, `1h30m`, `2d`) and timestamps (`2026-12-05T08:00:00Z`) on the command line.
 
+use maint_core::config::Zone;
+use maint_core::jiff::civil::Date;
 use maint_core::jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
 
 /// Parses a duration of at least one second. A day has 24 hours.
@@ -21,6 +23,8 @@ pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
 pub enum Until {
     /// An absolute time.
     At(Timestamp),
+    /// The end of a day, as for a blackout. Its zone is that of the windows.
+    Day(Date),
     /// A duration from now.
     For(SignedDuration),
 }
@@ -32,8 +36,12 @@ impl std::str::FromStr for Until {
         if let Ok(at) = text.parse() {
             return Ok(Self::At(at));
         }
+        // `Date::from_str` would also take a time without a zone, and drop that time.
+        if let Ok(day) = Date::strptime("%Y-%m-%d", text) {
+            return Ok(Self::Day(day));
+        }
         parse_duration(text).map(Self::For).map_err(|_| {
-            "expected a time with a zone, such as 2026-12-05T08:00:00Z, or a duration such as 8h".to_owned()
+            "expected a date, a time with a zone, such as 2026-12-05T08:00:00Z, or a duration such as 8h".to_owned()
         })
     }
 }
@@ -41,9 +49,13 @@ impl std::str::FromStr for Until {
 impl Until {
     /// Resolves to a timestamp, truncated to seconds.
     /// Fails if it is not in the future.
-    pub fn instant(self, now: Timestamp) -> Result<Timestamp, String> {
+    pub fn instant(self, now: Timestamp, zone: &Zone) -> Result<Timestamp, String> {
         let at = match self {
             Self::At(at) => at,
+            Self::Day(day) => {
+                let end = day.tomorrow().and_then(|next| next.to_zoned(zone.rules().clone()));
+                end.map_err(|_| "the end is too far in the future".to_owned())?.timestamp()
+            }
             Self::For(duration) => {
                 now.checked_add(duration).map_err(|_| "the end is too far in the future".to_owned())?
             }
@@ -97,11 +109,14 @@ mod tests {
             ("2026-11-30T01:00:01Z", Some("2026-11-30T01:00:01Z")),
             ("2026-11-30T01:00:00Z", None),
             ("2026-11-29", None),
+            ("2026-11-30", Some("2026-11-30T23:00:00Z")),
+            ("2027-07-01", Some("2027-07-01T22:00:00Z")),
             ("2026-12-05T08:00:00", None),
             ("tomorrow", None),
         ];
+        let zone = "Europe/Berlin".parse().expect("a zone");
         for (text, expected) in rows {
-            let got = text.parse::<Until>().and_then(|until| until.instant(now));
+            let got = text.parse::<Until>().and_then(|until| until.instant(now, &zone));
             assert_eq!(got.ok().map(|at| at.to_string()).as_deref(), expected, "{text}");
         }
     }

@@ -69,12 +69,22 @@ fn search(words: &str) -> String {
     run.stdout
 }
 
+/// The section that the words name, or else the first that they lead to.
+fn best_section(words: &str) -> String {
+    let run = maint(&["explain", words]);
+    if run.code == 0 {
+        return run.stdout;
+    }
+    let command = run.stdout.lines().nth(2).unwrap_or_else(|| panic!("{run}"));
+    maint(&["explain", command.trim_start().trim_start_matches("maint explain ")]).stdout
+}
+
 #[test]
-fn a_search_prints_a_section_and_a_few_names_or_else_the_symptoms() {
-    let text = search("LONGHORN");
+fn a_search_prints_headings_and_a_few_names_or_else_the_symptoms() {
+    let text = search("LONGHORN volume");
     let (section, more) = text.split_once("has more on:").expect("suggestions");
     let names = more.lines().filter(|line| line.split(' ').count() == 2 && line.contains("onghorn"));
-    assert!(section.starts_with("# ") && (1..=5).contains(&names.count()), "{text}");
+    assert!(section.starts_with("No page has the name") && (1..=5).contains(&names.count()), "{text}");
 
     for words in ["xylophone", " "] {
         assert!(search(words).contains("with a symptom:\n- Why did my node not reboot?\n"));
@@ -99,6 +109,7 @@ fn an_everyday_word_leads_to_its_guide() {
         ("pods pending after power on", "symptoms"),
         ("node stuck cordoned", "symptoms"),
         ("replace disk", "nodes"),
+        ("swap disk", "nodes"),
         ("change window", "schedule"),
         ("drain", "drain"),
         ("how do I stop reboots", "schedule"),
@@ -106,22 +117,31 @@ fn an_everyday_word_leads_to_its_guide() {
         ("how do I replace a disk", "nodes"),
     ];
     for (word, guide) in rows {
-        let text = search(word);
+        let text = best_section(word);
         assert!(text.contains(&format!("From runbooks/guide/{guide}.md.")), "{word}: {text}");
         assert!(!text.contains("BackupRunning"), "{text}");
     }
     assert!(search("pause").contains("\n- halt\n") && search("unhalt").contains("`maint help unhalt`"));
-    assert!(search("pause").contains("maint skip n2"), "a title is no answer without text");
-    assert!(search("upgrade").starts_with("# Upgrade\n"));
-    assert!(search("uninstall").starts_with("# Uninstall\n"));
-    assert_eq!(maint(&["explain", "upgrade", "k3s"]).stdout, search("upgrade k3s"));
+    assert!(best_section("pause").contains("maint skip n2"), "a title is no answer without text");
+    for heading in ["Upgrade", "Uninstall"] {
+        let run = maint(&["explain", &heading.to_lowercase()]);
+        assert!(run.code == 0 && run.stdout.starts_with(&format!("# {heading}\n")), "{run}");
+    }
+    assert_eq!(maint(&["explain", "upgrade", "k3s"]).stdout, best_section("upgrade k3s"));
 }
 
 #[test]
 fn without_a_fitting_heading_a_search_lists_three_with_their_commands() {
-    for words in ["hold", "only on weekends", "emptyDir", "why didn't my node reboot last night"] {
+    for words in [
+        "hold",
+        "maint is down",
+        "replace node",
+        "only on weekends",
+        "emptyDir",
+        "why didn't my node reboot last night",
+    ] {
         let text = search(words);
-        assert!(text.starts_with("No heading has all of these words.") && !text.contains("\nFrom "), "{text}");
+        assert!(text.starts_with("No page has the name") && !text.contains("\nFrom "), "{text}");
 
         let lines: Vec<&str> = text.lines().skip(1).take_while(|line| !line.is_empty()).collect();
         assert_eq!(lines.len(), 6, "{text}");
@@ -136,7 +156,7 @@ fn without_a_fitting_heading_a_search_lists_three_with_their_commands() {
 
 #[test]
 fn a_contraction_counts_as_its_words() {
-    assert!(search("why didn't my node reboot").starts_with("# Why did my node not reboot?\n"));
+    assert!(best_section("why didn't my node reboot").starts_with("# Why did my node not reboot?\n"));
     assert!(search("why didn't my node reboot last night").contains(":\n- Why did my node not reboot?\n"));
 }
 

@@ -102,7 +102,7 @@ fn usage_errors_need_no_cluster() {
         (
             "an invalid --until",
             &["halt", "--until", "tomorrow"],
-            "error: invalid value 'tomorrow' for '--until <WHEN>': expected a time with a zone",
+            "error: invalid value 'tomorrow' for '--until <WHEN>': expected a date, a time with a zone",
         ),
         (
             "an invalid --at",

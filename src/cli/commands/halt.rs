@@ -38,7 +38,7 @@ impl Halt {
         }
         let session = Session::open_for_writes(common).await?;
         let since = session.now();
-        let until = self.expiry.instant(since)?;
+        let until = self.expiry.instant(since, session.leader_settings())?;
         let (before, Author { by, username }) = tokio::join!(current_halt(&session), session.author(given));
         let mut halt = HaltDocument { by, username, reason: self.reason.clone(), since, until };
         write(&session, &mut halt).await?;

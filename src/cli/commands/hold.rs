@@ -46,7 +46,7 @@ impl Hold {
             return Err(Failure::usage("--reason must not be empty").into());
         }
         let session = Session::open_for_writes(common).await?;
-        let until = self.expiry.instant(session.now())?;
+        let until = self.expiry.instant(session.now(), session.leader_settings())?;
         let node = session.node(&self.node).await?;
         let Author { by, username } = session.author(given).await;
         let hold = HoldDocument { by, username, reason: self.reason.clone(), until, skip: false };

@@ -99,9 +99,13 @@ impl Report {
             Ok(kind @ ReportKind::Sweep) => {
                 (kind, format!("the service has reported no broken path; to check now: {}", command!("maint matrix")))
             }
-            Ok(kind @ ReportKind::PostCheck) => {
-                (kind, format!("the service has run no post-check; to run one: {}", command!("maint post-check")))
-            }
+            Ok(kind @ ReportKind::PostCheck) => (
+                kind,
+                format!(
+                    "the service has run no post-check; to check now, without a report: {}",
+                    command!("maint post-check")
+                ),
+            ),
             Ok(kind @ ReportKind::Halt) => (kind, "the service has reported no halt".to_owned()),
             Ok(kind @ ReportKind::Shutdown) => (kind, "the service has reported no shutdown".to_owned()),
             Ok(kind @ ReportKind::Dns) => (kind, "the service has reported no DNS fault".to_owned()),

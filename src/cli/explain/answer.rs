@@ -1,5 +1,4 @@
-//! The answer to words that are no name: the section whose heading has them, or else the nearest headings, or else the
-//! symptoms.
+//! The answer to words that are no name: the nearest headings, or else the symptoms.
 
 use maint_core::api::UnknownName;
 use maint_core::text::command::Command;
@@ -30,8 +29,7 @@ pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<Text, String> {
         && let Some(nearest) = UnknownName::new("name", phrase, known).nearest
     {
         let is_cut_short = nearest.strip_prefix(phrase).is_some_and(|rest| rest.len() <= MAX_MISSING_LETTERS);
-        let is_heading = found.first().is_some_and(|best| best.section.heading.eq_ignore_ascii_case(phrase));
-        if (is_cut_short && !is_heading) || !has_hit {
+        if is_cut_short || !has_hit {
             return Err(nearest);
         }
     }
@@ -41,29 +39,26 @@ pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<Text, String> {
         return Ok(text);
     }
 
-    let (mut parts, mut others) = (Vec::new(), Vec::new());
-    match found.as_slice() {
-        [] => {}
-        [Hit { section: best, is_sure: true }, rest @ ..] => {
-            parts.extend(in_full(best, &sections));
-            others = related(best, rest, &sections);
-        }
-        nearest => parts.push(suggestions(nearest)),
+    let mut parts = Vec::new();
+    if !found.is_empty() {
+        parts.push(suggestions(phrase, &found));
     }
-    others.extend(names);
-
-    parts.extend(more_on(others));
+    parts.extend(more_on(names));
     parts.extend(help.map(|help| format!("For the subcommand, see {help}.")));
     Ok(Text::prose(&paragraphs(parts)))
 }
 
-/// The section with this [name](Section::name) as Markdown, if there is one.
+/// The section with this [name](Section::name) or this heading as Markdown, if there is one.
 pub(super) fn section_named(name: &str) -> Option<String> {
     let sections = sections::all();
-    let section = sections.iter().find(|section| section.name().eq_ignore_ascii_case(name))?;
+    let is_named = |section: &&Section| section.name().eq_ignore_ascii_case(name) || search::is_heading(name, section);
+    let section = sections.iter().find(is_named)?;
 
     let mut parts = Vec::from(in_full(section, &sections));
-    parts.extend(more_on(related(section, &[], &sections)));
+    // The text below a title only introduces its guide.
+    if section.is_title {
+        parts.extend(more_on(headings_of(section.path, &sections).collect()));
+    }
     Some(paragraphs(parts))
 }
 
@@ -72,18 +67,9 @@ fn in_full(section: &Section, sections: &[Section]) -> [String; 3] {
     [format!("# {}", section.heading), text_of(section, sections), format!("From {}.", section.path)]
 }
 
-/// The headings to read after a section. The text below a title only introduces its guide.
-fn related(section: &Section, other_hits: &[Hit<'_>], sections: &[Section]) -> Vec<&'static str> {
-    if section.is_title {
-        headings_of(section.path, sections).collect()
-    } else {
-        other_hits.iter().take(MAX_SECTIONS).map(|hit| hit.section.heading).collect()
-    }
-}
-
 /// The best headings, each with the command that prints its section.
-fn suggestions(found: &[Hit<'_>]) -> String {
-    let mut lines = vec!["No heading has all of these words. The nearest are:".to_owned()];
+fn suggestions(phrase: &str, found: &[Hit<'_>]) -> String {
+    let mut lines = vec![format!("No page has the name `{phrase}`. The nearest headings are:")];
     for Hit { section, .. } in found.iter().take(MAX_SECTIONS) {
         lines.push(format!("- {}\n    {}", section.heading, Command::explain(section.name())));
     }
@@ -128,8 +114,7 @@ mod tests {
         let sections = sections::all();
         assert!(headings_of(SYMPTOMS, &sections).count() > 5);
         for symptom in headings_of(SYMPTOMS, &sections) {
-            let found = search::sections_with(symptom, &sections);
-            assert_eq!((found[0].section.heading, found[0].is_sure), (symptom, true));
+            assert!(section_named(symptom).expect("a section").starts_with(&format!("# {symptom}\n")));
         }
     }
 }

@@ -84,10 +84,10 @@ fn page_rank(phrase: &[String], name: &str, text: &str) -> Reverse<(usize, usize
 pub(super) struct Hit<'a> {
     pub section: &'a Section,
     /// Whether its heading has all words but the fillers. Words in its text can be about something else.
-    pub is_sure: bool,
+    is_sure: bool,
 }
 
-/// The sections about the phrase, best first. Each has all of its words, or most of them with one in its heading.
+/// The sections about the phrase, best first. Each has all of its words, or at least half of them with one in its heading.
 pub(super) fn sections_with<'a>(phrase: &str, sections: &'a [Section]) -> Vec<Hit<'a>> {
     let phrase = without_contractions(phrase);
     let as_written = sections_with_words(&words(&phrase.to_lowercase()), sections);
@@ -98,6 +98,15 @@ pub(super) fn sections_with<'a>(phrase: &str, sections: &'a [Section]) -> Vec<Hi
     // The guides spell out the name of a field, such as `hostPath`.
     let spelled_out = sections_with_words(&words(&phrase), sections);
     if as_written.is_empty() || is_sure(&spelled_out) { spelled_out } else { as_written }
+}
+
+/// Whether the phrase is the section's heading, apart from case, punctuation and contractions.
+pub(super) fn is_heading(phrase: &str, section: &Section) -> bool {
+    letters(&without_contractions(phrase)) == letters(section.heading)
+}
+
+fn letters(text: &str) -> String {
+    text.to_lowercase().chars().filter(|character| character.is_alphanumeric()).collect()
 }
 
 fn is_sure(found: &[Hit<'_>]) -> bool {
@@ -124,7 +133,7 @@ fn sections_with_words<'a>(phrase: &[String], sections: &'a [Section]) -> Vec<Hi
 
         let in_heading = subject.iter().filter(|word| heading.contains(word)).count();
         let anywhere = subject.iter().filter(|word| heading.contains(word) || body.contains(word)).count();
-        if anywhere * 2 <= subject.len() || (anywhere < subject.len() && in_heading == 0) {
+        if anywhere == 0 || anywhere * 2 < subject.len() || (anywhere < subject.len() && in_heading == 0) {
             continue;
         }
 

@@ -88,7 +88,7 @@ fn line(maintenance: &Maintenance, explanation: Option<&Explanation>, now: Times
     if !status.phase.is_empty() && status.phase.get().is_err() {
         line = format!("{name} in phase `{}` (unknown to this version)", status.phase);
     }
-    if !status.outcome.is_empty() {
+    if !status.outcome.is_empty() && status.outcome != maint_core::api::Outcome::Proven {
         let _ = write!(line, " ({})", status.outcome);
     }
     if !phase.is_terminal()
@@ -241,8 +241,9 @@ fn findings(text: &mut Text, findings: &[FindingStatus], style: Style) {
 
         let mut below = section.indent(4);
         // Unlike the summaries, this output lists every object.
-        for seen in &finding.evidence {
-            below.line(format!("{}: {} is {}, expected {}", seen.object, seen.field, seen.value, seen.wanted));
+        // The message of a closed window says all that its evidence does.
+        if finding.reason != maint_core::api::Reason::OutsideWindow {
+            below.lines(finding.evidence.iter().map(|seen| maint_core::api::Evidence::from(seen).to_string()));
         }
         if let Some(own) = &finding.explanation {
             below.line(&own.remedy);
@@ -398,7 +399,7 @@ mod tests {
             (
                 "failed",
                 maintenance("Failed", |status| status.outcome = "DrainDeadline".into()),
-                "× worker2-x7k2m FAILED (DrainDeadline): worker2 was not maintained: its drain timed out",
+                "× worker2-x7k2m FAILED (DrainDeadline): worker2 did not reboot: its drain timed out",
             ),
             ("cancelled", maintenance("Cancelled", |_| {}), "‼ worker2-x7k2m CANCELLED"),
             (

@@ -158,7 +158,7 @@ macro_rules! reason_table {
         /// kured's alert filters would discard maint's response.
         KuredFilterHidesAnswer: Cluster, No, Protected, [], "kured's alert filter to be narrowed or removed";
         /// This kured version cannot be gated.
-        KuredVersionUnsupported: Cluster, No, Protected, [], "a newer kured version";
+        KuredVersionUnsupported: Cluster, No, Protected, [], "a supported version of kured";
         /// kured's version cannot be determined from its image.
         KuredVersionUnknown: Cluster, No, Protected, [], "a kured image tagged with its version";
         /// A kured flag cannot be read.

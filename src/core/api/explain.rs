@@ -166,6 +166,7 @@ pub(crate) fn explain_run(
     let finding = cause_of(status, outcome);
     let step = next_steps(name, spec, status).into_iter().next();
     let headline = match (&finding, is_held) {
+        (_, false) if is_reboot_missed(status) => format!("{node} did not reboot: {}", status.failure()),
         (_, false) => format!("{node} was not maintained: {}", status.failure()),
         (Some(finding), true) => {
             // `n1 rebooted, but API server n2 cannot reach it`
@@ -254,6 +255,11 @@ fn done(status: &MaintenanceStatus) -> &'static str {
         .as_ref()
         .is_some_and(|node| ![node.boot_id_before.as_str(), ""].contains(&node.boot_id_after.as_str()));
     if has_rebooted { "rebooted" } else { "is back" }
+}
+
+/// Whether the run was to reboot its node, and ended in its drain. Other failures can follow an unexpected reboot.
+fn is_reboot_missed(status: &MaintenanceStatus) -> bool {
+    status.reboots && status.outcome == Outcome::DrainDeadline
 }
 
 /// Why a run is held, as the predicate of a sentence about its node.

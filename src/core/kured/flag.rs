@@ -119,7 +119,7 @@ crate::api::names! {
         PreferNoScheduleTaint = "prefer-no-schedule-taint",
         /// The command that reboots the node.
         ///
-        /// Honored: kured reboots with them. Action `pod` has `[action.pod] command` instead.
+        /// Honored: kured uses it to reboot. Action `pod` has `[action.pod] command` instead.
         RebootCommand = "reboot-command",
         /// A command that reports whether a reboot is needed. It replaces the sentinel file.
         ///
@@ -186,11 +186,11 @@ crate::api::names! {
         DrainDelay = "drain-delay",
         /// Reboot method: command or signal.
         ///
-        /// Honored: kured reboots with them. Action `pod` has `[action.pod] command` instead.
+        /// Honored: kured uses it to reboot. Action `pod` has `[action.pod] command` instead.
         RebootMethod = "reboot-method",
         /// The signal to send for the signal method.
         ///
-        /// Honored: kured reboots with them. Action `pod` has `[action.pod] command` instead.
+        /// Honored: kured uses it to reboot. Action `pod` has `[action.pod] command` instead.
         RebootSignal = "reboot-signal",
     }
 }

@@ -149,6 +149,11 @@ pub(super) fn summarize(
         None if kured_asks_from.is_some() => Some("no request so far.".to_owned()),
         // A request can still arrive in an open window.
         None if window.is_some() && !is_ahead => Some(format!("so far, {no_node} needs a reboot.")),
+        // The next window matters only to a node that waits for it.
+        None if window.is_some() => {
+            let sentence = if before.is_empty() { "No node needs a reboot." } else { "No other node needs a reboot." };
+            return (worst_status(earlier.keys()), before + sentence);
+        }
         None => Some(format!("{no_node} needs a reboot.")),
         Some(first) if *first > Fate::Maintained && !groups.contains_key(&Fate::Unknown) => {
             Some(format!("{no_node} reboots."))
@@ -167,8 +172,11 @@ pub(super) fn summarize(
     }
 
     let fates = earlier.keys().chain(groups.keys()).chain(later.keys());
-    let status = fates.map(|fate| fate.words().0).max().unwrap_or(Status::Pass);
-    (status, format!("{before}{when}: {}", sentences.join(" ")))
+    (worst_status(fates), format!("{before}{when}: {}", sentences.join(" ")))
+}
+
+fn worst_status<'a>(fates: impl Iterator<Item = &'a Fate>) -> Status {
+    fates.map(|fate| fate.words().0).max().unwrap_or(Status::Pass)
 }
 
 /// Whether the service may start the nodes in another order than the forecast has.

@@ -195,8 +195,10 @@ fn nodes_are_evaluated_for_their_window() {
 
 #[test]
 fn the_headline_names_every_node_with_a_need() {
-    let rows: [(&str, fn(&mut World), Status, &str); 6] = [
-        (AUTO, |world| world.of(Maintenances).clear(), Status::Pass, "no node needs a reboot."),
+    let idle = forecast_of(AUTO, |world| world.of(Maintenances).clear());
+    assert_eq!((idle.status, idle.headline.as_str()), (Status::Pass, "No node needs a reboot."));
+
+    let rows: [(&str, fn(&mut World), Status, &str); 5] = [
         (AUTO, last_replica, Status::Block, "worker3 reboots. worker2 cannot reboot, and needs you."),
         (AUTO, |world| hold(world, None), Status::Warn, "worker3 reboots. worker2 is on hold."),
         ("mode = 'auto'", |_| {}, Status::Warn, "worker2 reboots. worker3 waits for a later window."),
@@ -475,10 +477,7 @@ fn a_run_in_flight_is_not_part_of_a_later_window() {
         world.of(Maintenances).truncate(1);
         world.of(Maintenances)[0]["status"]["phase"] = json!("Draining");
     });
-    assert_eq!(
-        forecast.headline,
-        "worker2 is being maintained. Tonight 22:00-23:30 UTC: no other node needs a reboot."
-    );
+    assert_eq!(forecast.headline, "worker2 is being maintained. No other node needs a reboot.");
 }
 
 #[test]

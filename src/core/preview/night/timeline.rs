@@ -280,7 +280,7 @@ impl<'a> Timeline<'a> {
                 let limit = count(limit, "node");
                 (LeftOutCause::WindowFull, format!("at most {limit}{of_pool} per window (max_nodes_per_window)"))
             }
-            _ => (LeftOutCause::NoTime, "the latest start passes before its turn".to_owned()),
+            _ => (LeftOutCause::NoTime, "the window is too short for it".to_owned()),
         }
     }
 

@@ -74,7 +74,7 @@ fn a_stop_that_ends_before_the_timeout_only_delays_a_request() {
 #[test]
 fn a_roll_is_not_named_with_a_window_that_it_outlasts() {
     for (start, end, expected) in [
-        ("01:01", "01:12", "worker2, worker3 reboot. Tonight 01:01-01:12 UTC: no other node needs a reboot."),
+        ("01:01", "01:12", "worker2, worker3 reboot. No other node needs a reboot."),
         ("00:00", "01:10", "Now, until Mon 01:10 UTC: worker2 reboots. After the window, worker3 reboots."),
     ] {
         let settings = settings(&format!("{AUTO}\n{}", WINDOW.replace("22:00", start).replace("23:30", end)));
@@ -152,7 +152,7 @@ fn a_plan_for_a_later_time_has_the_order_of_a_roll_and_no_wait() {
     let (found, starts) =
         forecast_with(&mut facts, options, &candidates, |preview| preview.begins.message).expect("a known scope");
 
-    assert!(found.headline.starts_with("worker2, worker3 reboot. Tonight"), "{}", found.headline);
+    assert!(found.headline.starts_with("worker2, worker3 reboot. No other node"), "{}", found.headline);
     assert!(starts[0].starts_with("as soon as the gates pass"), "{starts:?}");
     assert!(starts[1].starts_with("after worker2 in a rolling reboot, as soon as"), "{starts:?}");
 }

@@ -369,7 +369,7 @@ fn approval_requests_name_the_expected_start_or_the_blocker() {
     for (node, part) in [
         ("n1", "expected to start Mon 02:05 UTC\n"),
         ("n2", "not expected to start even if approved (LonghornLastReplicaOnTarget)"),
-        ("n3", "not expected to start in this window if all requests are approved: the latest start passes"),
+        ("n3", "not expected to start in this window if all requests are approved: the window is too short"),
     ] {
         assert!(found.iter().any(|text| text.starts_with(node) && text.contains(part)), "{node}: {found:#?}");
     }
