@@ -172,10 +172,16 @@ fn the_upgrade_changes_only_the_tag_and_stops_at_the_first_failure() {
 #[ignore = "needs jq and python3"]
 fn an_upgrade_that_cannot_succeed_changes_nothing() {
     let old = values_of_the_first_night();
+    let from_registry = old.replace("maint.invalid/maint", "registry.example/maint");
+    let pinned = old.replace("  pullPolicy:", "  digest: sha256:abc\n  pullPolicy:");
+
     // The values, the call that fails, the new tag, and the number of calls.
     let rows = [
         // Helm would keep the old image.
         ("image: {repository: maint.invalid/maint, tag: old}\n", "nothing", "new", 0),
+        (pinned.as_str(), "nothing", "new", 0),
+        // The registry would lack the tag.
+        (from_registry.as_str(), "nothing", "new", 0),
         (old.as_str(), "helm status *", "new", 1),
         (old.as_str(), "nothing", "arm64-new", 3),
     ];
