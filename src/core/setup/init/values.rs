@@ -109,6 +109,11 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
         && input.installed.is_none_or(|settings| !settings.requests.has_trigger_without_file());
     file.steps = steps(input, &file, image.as_ref(), needs_trigger);
     file.connects_kured = has_action;
+    if input.installed.is_none() && file.config.settings.windows.is_empty() {
+        let warning =
+            "the values have no valid window, so no node reboots unattended: correct [[windows]], as its comment says";
+        file.warnings.push(warning.to_owned());
+    }
     file
 }
 

@@ -206,6 +206,13 @@ fn commands_reach_the_same_cluster_and_keep_text_as_text() {
 }
 
 #[test]
+fn a_window_of_kured_that_is_too_short_is_told() {
+    let values = values_of(&mut with_kured(json!({}), json!(["--start-time=3", "--end-time=3:10"])));
+    assert!(values.config.settings.windows.is_empty(), "{}", values.text);
+    assert!(values.warnings.iter().any(|warning| warning.contains("no valid window")), "{:?}", values.warnings);
+}
+
+#[test]
 fn a_change_in_git_is_followed_by_a_step_that_waits() {
     let mut world = with_kured(json!({"kustomize.toolkit.fluxcd.io/name": "infra"}), json!([]));
     let values = values_of(&mut world);
