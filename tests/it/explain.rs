@@ -110,6 +110,7 @@ fn an_everyday_word_leads_to_its_guide() {
         ("node stuck cordoned", "symptoms"),
         ("replace disk", "nodes"),
         ("swap disk", "nodes"),
+        ("backup", "drain"),
         ("change window", "schedule"),
         ("drain", "drain"),
         ("how do I stop reboots", "schedule"),
@@ -119,7 +120,7 @@ fn an_everyday_word_leads_to_its_guide() {
     for (word, guide) in rows {
         let text = best_section(word);
         assert!(text.contains(&format!("From runbooks/guide/{guide}.md.")), "{word}: {text}");
-        assert!(!text.contains("BackupRunning"), "{text}");
+        assert!(word == "backup" || !text.contains("BackupRunning"), "{text}");
     }
     assert!(search("pause").contains("\n- halt\n") && search("unhalt").contains("`maint help unhalt`"));
     assert!(best_section("pause").contains("maint skip n2"), "a title is no answer without text");

@@ -29,7 +29,9 @@ pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<Text, String> {
         && let Some(nearest) = UnknownName::new("name", phrase, known).nearest
     {
         let is_cut_short = nearest.strip_prefix(phrase).is_some_and(|rest| rest.len() <= MAX_MISSING_LETTERS);
-        if is_cut_short || !has_hit {
+        // An everyday word, such as `backup`, can also begin a name.
+        let is_word = phrase.chars().all(char::is_lowercase) && !found.is_empty();
+        if (is_cut_short && !is_word) || !has_hit {
             return Err(nearest);
         }
     }
