@@ -45,7 +45,7 @@ pub fn assert_requests_are_queued(kubeconfig: &str) {
         (&["reboot", "--all", "--scope", "power-off", "--dry-run"], 0, "CLEAR: 3 nodes"),
         (&["reboot", "--all"], 2, "use --yes"),
         (&["reboot", "n1", "--all", "-y"], 2, "cannot be used with"),
-        (&["status"], 0, "no node needs a reboot."),
+        (&["status"], 0, "No node needs a reboot."),
         (&["hold", "n1", "--reason", "disk"], 0, "n1"),
         (&["reboot", "n1", "--tonight", "--dry-run"], 3, "starts only when this is resolved: blocked by control"),
         (&["reboot", "n1", "--tonight", "-y", "--as", "anna", "--reason", "new disk"], 0, "but 1 cannot start yet"),
