@@ -117,7 +117,7 @@ async fn forgotten_halt(cluster: Arc<Cluster>) -> Result<()> {
     })
     .await?;
     let status = maint.cli(1, &["status"], 0).await?;
-    ensure!(status.contains("HALTED") && !status.contains("no node needs a reboot"), "{status}");
+    ensure!(status.contains("HALTED") && !status.contains("node needs a reboot"), "{status}");
 
     maint.stop(REPLICAS[0]);
     for request in &requests {
