@@ -7,13 +7,15 @@ readonly LEAF=maint-nodes-processes
 
 has_cgroup_v2() { [[ -e /sys/fs/cgroup/cgroup.controllers ]]; }
 
-# own_cgroup [MOUNT]: the caller's cgroup of version 2, as it was before the first cluster.
-own_cgroup() {
+# The caller's cgroup of version 2, as it was before the first cluster, below the mount point.
+own_cgroup_path() {
   local own
   own=$(sed -n 's/^0:://p' /proc/self/cgroup)
   own=${own%/"$LEAF"}
-  echo "${1:-/sys/fs/cgroup}${own%/}"
+  echo "${own%/}"
 }
+
+own_cgroup() { echo "/sys/fs/cgroup$(own_cgroup_path)"; }
 
 check_cgroups() {
   local controller

@@ -136,7 +136,7 @@ host_bpf_programs() {
   local cgroup
   /usr/sbin/bpftool net show
   for cgroup in $(findmnt --noheadings --types cgroup2 --output TARGET); do
-    /usr/sbin/bpftool cgroup show "$(own_cgroup "$cgroup")" effective
+    /usr/sbin/bpftool cgroup show "$cgroup$(own_cgroup_path)" effective
   done
   # A link names its device by an index, which says nothing about the namespace. These kinds can act on the whole machine.
   /usr/sbin/bpftool --json link show | jq -c '.[] | select(.type | tostring | IN("tcx", "11") | not)'
