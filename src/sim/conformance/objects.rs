@@ -101,6 +101,14 @@ async fn answers_carry_an_audit_id(probe: &Probe) -> Result<(), Failure> {
 async fn plain_text_404(probe: &Probe, path: &str) -> Result<(), Failure> {
     let reply = probe.get(path).await?.code(404)?;
     let kind = reply.headers.get("content-type").and_then(|value| value.to_str().ok()).unwrap_or_default();
+    // Kubernetes 1.38 has the same words in a Status, which names no object.
+    if kind.starts_with("application/json") {
+        reply
+            .status(404, "NotFound")?
+            .field("/message", json!("404 page not found"))?
+            .field("/details", Value::Null)?;
+        return Ok(());
+    }
     equal("content type", &kind.starts_with("text/plain"), &true)?;
     equal("body", &reply.text.trim_end(), &"404 page not found")
 }
