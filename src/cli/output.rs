@@ -44,6 +44,6 @@ pub use post_check::{PostCheckReport, WaitSummary, post_check, post_check_markdo
 pub use reboot::{RebootReport, RebootResult, RebootRow, reboot};
 pub use shutdown::{ShutdownPlanReport, shutdown_plan};
 pub use status::{Explained, Note, Overview, Row as OverviewRow, RunRow, StatusInput, StatusReport, status};
-pub use text::{check, format_age};
+pub use text::{check, format_age, run_result};
 pub use window::{ReportDocument, report_text, severity_of as window_status};
 pub use windows::{WindowsReport, windows};

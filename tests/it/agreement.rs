@@ -105,3 +105,16 @@ fn the_commands_agree_after_the_nights_of_the_demo() {
         assert_eq!(verdicts, (code, code != 0, code.min(3), code == 0), "{scenario}: {text}\n{doctor}");
     }
 }
+
+#[cfg_attr(target_os = "linux", test)]
+#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "not a test here"))]
+#[cfg_attr(target_os = "linux", ignore = "long")]
+fn a_command_tells_a_cause_once() {
+    let (_served, kubeconfig, config) = crate::demo::serve("last-copy");
+    let environment = [("LANG", "C.UTF-8"), ("MAINT_CONFIG", config.as_str()), ("KUBECONFIG", kubeconfig.as_str())];
+    for arguments in [&["report"][..], &["show", "n2"], &["status"], &["check", "n2", "-v"]] {
+        let run = maint_with(arguments, &environment);
+        assert_eq!(run.stdout.matches("its only healthy replica is r-n2").count(), 1, "{run}");
+        assert!(!run.stdout.contains("expected open") && !run.stdout.contains("Proven"), "{run}");
+    }
+}

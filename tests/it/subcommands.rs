@@ -38,6 +38,7 @@ fn usage_errors_need_no_cluster() {
     let rows: &[(&str, &[&str], &str)] = &[
         ("no node", &["reboot"], "error: the following required arguments were not provided:\n  <NODE|"),
         ("force", &["reboot", "w", "--force"], "error: unexpected argument '--force' found\n  hint: --override "),
+        ("pre", &["check", "--pre"], "error: unexpected argument '--pre' found\n  hint: `maint doctor --pre` "),
         (
             "an unknown scope",
             &["reboot", "w", "--scope", "rebot", "--yes"],

@@ -72,7 +72,7 @@ impl Report {
             } else if !text.is_empty() {
                 text.line(title);
             }
-            text.append(report_text(&report, style, now));
+            text.append(report_text(&report, &text, style, now));
             text
         })?;
         if self.accept.is_some() {

@@ -16,7 +16,7 @@ use serde::Serialize;
 use super::header::Header;
 use super::health::write_step;
 use super::kured;
-use super::text::format_age;
+use super::text::{format_age, run_result, unless_told};
 use crate::cli::terminal::{Line, Style, Text, local_time};
 
 /// A complete Maintenance as a machine-readable document of `kind: MaintenanceResult`.
@@ -88,9 +88,7 @@ fn line(maintenance: &Maintenance, explanation: Option<&Explanation>, now: Times
     if !status.phase.is_empty() && status.phase.get().is_err() {
         line = format!("{name} in phase `{}` (unknown to this version)", status.phase);
     }
-    if !status.outcome.is_empty() && status.outcome != maint_core::api::Outcome::Proven {
-        let _ = write!(line, " ({})", status.outcome);
-    }
+    line = run_result(line, status.outcome.as_str());
     if !phase.is_terminal()
         && let Some(started) = status.step_started_at.as_ref().and_then(Time::instant)
     {
@@ -126,7 +124,8 @@ pub fn severity_of(maintenance: &Maintenance) -> Status {
 
 /// Renders all details of a Maintenance.
 pub fn details(maintenance: &Maintenance, style: Style, now: Timestamp) -> Text {
-    let mut text = verdict(maintenance, style, now);
+    let verdict = verdict(maintenance, style, now);
+    let mut text = verdict.clone();
     let spec = &maintenance.spec;
     let empty = MaintenanceStatus::default();
     let status = maintenance.status.as_ref().unwrap_or(&empty);
@@ -142,7 +141,7 @@ pub fn details(maintenance: &Maintenance, style: Style, now: Timestamp) -> Text 
     node(&mut text, status);
     text.section("kured").table(&[], kured::rows(maintenance, now));
     timeline(&mut text, maintenance, status);
-    findings(&mut text, &status.findings, style);
+    findings(&mut text, &status.findings, &verdict, style);
     progress(&mut text, status);
     operator_commands(&mut text, spec);
     text.section("warnings").list(&status.warnings);
@@ -229,20 +228,19 @@ fn timeline(text: &mut Text, maintenance: &Maintenance, status: &MaintenanceStat
     text.section("timeline").table(&[], rows);
 }
 
-fn findings(text: &mut Text, findings: &[FindingStatus], style: Style) {
+fn findings(text: &mut Text, findings: &[FindingStatus], above: &str, style: Style) {
     let mut section = text.section("findings");
     for finding in findings {
         // A status that this version does not know is shown as unknown, never as a pass.
         let status = finding.status.get().unwrap_or(Status::Unknown);
         let since =
             finding.since.as_ref().map_or_else(String::new, |since| format!(", since {}", local_time::event(since)));
-        section
-            .line(style.marked(status, format!("{} ({}): {}{since}", finding.gate, finding.reason, finding.cause())));
+        let cause = unless_told(finding.cause(), above);
+        section.line(style.marked(status, format!("{} ({}): {cause}{since}", finding.gate, finding.reason)));
 
         let mut below = section.indent(4);
         // Unlike the summaries, this output lists every object.
-        // The message of a closed window says all that its evidence does.
-        if finding.reason != maint_core::api::Reason::OutsideWindow {
+        if finding.reason.known().is_none_or(findings::has_telling_evidence) {
             below.lines(finding.evidence.iter().map(|seen| maint_core::api::Evidence::from(seen).to_string()));
         }
         if let Some(own) = &finding.explanation {

@@ -44,9 +44,11 @@ impl Form {
         if let Some(since) = finding.since {
             let _ = write!(line, "; for {}", format_age(since, now));
         }
-        self.item(text, style, finding.status, finding.gate, line)
-            .dim(style, findings::evidence_lines(&finding.evidence, finding.evidence_left_out, EVIDENCE_LINES))
-            .lines(self.remedy(finding));
+        let mut evidence = Vec::new();
+        if findings::has_telling_evidence(finding.reason) {
+            evidence = findings::evidence_lines(&finding.evidence, finding.evidence_left_out, EVIDENCE_LINES);
+        }
+        self.item(text, style, finding.status, finding.gate, line).dim(style, evidence).lines(self.remedy(finding));
     }
 
     /// Adds the first line of a gate's result.

@@ -2,12 +2,13 @@
 
 use jiff::Timestamp;
 use maint_core::api::v1alpha1::Maintenance;
-use maint_core::api::{Lenient, Outcome, Phase, Time};
+use maint_core::api::{Lenient, Phase, Time};
 use maint_core::config::Scope;
 use maint_core::text::duration;
 use serde::Serialize;
 
 use super::header::Header;
+use super::text::run_result;
 use crate::cli::terminal::{self, Text, local_time};
 
 /// The output of `maint history`. Changes within `maint.dev/v1` are additive.
@@ -111,11 +112,7 @@ pub fn history(report: &History) -> Text {
     let titles = ["CREATED", "STARTED", "NAME", "NODE", "SCOPE", "RESULT", "DURATION", "MESSAGE"];
     let mut rows = vec![titles.map(str::to_owned).to_vec()];
     for item in &report.items {
-        let result = if item.outcome.is_empty() || item.outcome == Outcome::Proven.as_str() {
-            item.phase.to_string()
-        } else {
-            format!("{} ({})", item.phase, item.outcome)
-        };
+        let result = run_result(&item.phase, item.outcome.as_str());
         rows.push(vec![
             item.created.map_or_else(|| "-".to_owned(), local_time::minute),
             item.started.map_or_else(|| "-".to_owned(), local_time::minute),

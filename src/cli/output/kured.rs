@@ -22,7 +22,8 @@ pub(super) fn rows(maintenance: &Maintenance, now: Timestamp) -> Vec<Vec<String>
             QueryOrigin::Kured => "",
             QueryOrigin::Elsewhere => ", from an address that is not kured's",
         };
-        row("query", format!("{}, response \"{}\"{elsewhere}", event(&Time::from(query.at)), query.response));
+        let response = without_causes(&query.response, maintenance);
+        row("query", format!("{}, response \"{response}\"{elsewhere}", event(&Time::from(query.at))));
     }
     let Some((status, kured)) = kured_status(maintenance) else { return rows };
     if kured.period_seconds > 0 {
@@ -47,6 +48,15 @@ pub(super) fn rows(maintenance: &Maintenance, now: Timestamp) -> Vec<Vec<String>
         row("next", waits);
     }
     rows
+}
+
+/// Shortens a response by the causes that the run's findings have too.
+fn without_causes(response: &str, maintenance: &Maintenance) -> String {
+    let mut response = response.to_owned();
+    for finding in maintenance.status.iter().flat_map(|status| &status.findings) {
+        response = response.replace(&format!("({})", finding.cause()), "(...)");
+    }
+    response
 }
 
 fn grant(maintenance: &Maintenance, status: &MaintenanceStatus, kured: &KuredStatus) -> Option<String> {

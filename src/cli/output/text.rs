@@ -1,9 +1,10 @@
 //! Text output of `maint check`: the verdict, the findings, and the commands that explain them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 use jiff::Timestamp;
-use maint_core::api::{Finding, GateId, Status, Verdict};
+use maint_core::api::{Finding, GateId, Outcome, Status, Verdict};
 use maint_core::report::findings::{self, NodeFindings};
 use maint_core::text::{duration, list};
 
@@ -32,6 +33,20 @@ fn render(report: &CheckReport, style: Style, fold: bool) -> Text {
     let form = if fold { Form::Short } else { Form::Full };
     form.write_not_checked(&mut text, &report.not_queried, style);
     text
+}
+
+/// A run's phase, and its outcome if that says more.
+pub fn run_result(phase: impl Display, outcome: &str) -> String {
+    if outcome.is_empty() || outcome == Outcome::Proven.as_str() {
+        phase.to_string()
+    } else {
+        format!("{phase} ({outcome})")
+    }
+}
+
+/// A cause, or a reference to the text `above` if that has it.
+pub(super) fn unless_told<'a>(cause: &'a str, above: &str) -> &'a str {
+    if !cause.is_empty() && above.contains(cause) { "see above" } else { cause }
 }
 
 /// Formats an age and its start time as `7m12s (01:23:45Z)`. The date is included from an age of one day.

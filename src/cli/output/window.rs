@@ -11,7 +11,7 @@ use maint_core::text::duration;
 use serde::Serialize;
 
 use super::header::Header;
-use super::text::{format_age, format_ago, request_lines};
+use super::text::{format_age, format_ago, request_lines, run_result, unless_told};
 use super::{details, dns, downtime};
 use crate::cli::terminal::{self, Style, Text, local_time};
 
@@ -57,8 +57,8 @@ pub fn severity_of(verdict: &str) -> Status {
     }
 }
 
-/// Renders the report as text.
-pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> Text {
+/// Renders the report as text. It does not repeat a cause that the text `above` it has.
+pub fn report_text(report: &MaintenanceReport, above: &str, style: Style, now: Timestamp) -> Text {
     if maint_core::monitor::is_monitor_report(report) {
         return super::monitor::text(report, style, now);
     }
@@ -80,7 +80,7 @@ pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> 
     for note in &status.notes {
         text.group().line(format!("note: {note}"));
     }
-    skipped(&mut text, status, now);
+    skipped(&mut text, status, above, now);
     let runs = status.runs.iter().map(|run| (&run.node, &run.request));
     let all = runs.chain(status.skipped.iter().map(|skipped| (&skipped.node, &skipped.request)));
     let requests = all.filter_map(|(node, by)| Some((node.as_str(), by.as_deref()?)));
@@ -101,8 +101,7 @@ fn runs(text: &mut Text, status: &MaintenanceReportStatus) {
         .runs
         .iter()
         .map(|run| {
-            let result =
-                if run.outcome.is_empty() { run.phase.to_string() } else { format!("{} ({})", run.phase, run.outcome) };
+            let result = run_result(&run.phase, run.outcome.as_str());
             let result = if run.was_held { format!("{result}, was held") } else { result };
             vec![run.node.clone(), result, duration(run.seconds), run.maintenance.clone(), run.message.clone()]
         })
@@ -117,7 +116,7 @@ fn runs(text: &mut Text, status: &MaintenanceReportStatus) {
     text.section(downtime::TITLE).table(&["WORKLOAD", "TIME"], rows);
 }
 
-fn skipped(text: &mut Text, status: &MaintenanceReportStatus, now: Timestamp) {
+fn skipped(text: &mut Text, status: &MaintenanceReportStatus, above: &str, now: Timestamp) {
     let time = |at: &str| at.parse::<Timestamp>().map_or_else(|_| "-".to_owned(), |at| format_age(at, now));
     let rows: Vec<Vec<String>> = status
         .skipped
@@ -129,7 +128,7 @@ fn skipped(text: &mut Text, status: &MaintenanceReportStatus, now: Timestamp) {
                 time(skipped.requested_at.as_str()),
                 time(skipped.blocked_since.as_str()),
                 if reason.is_empty() { "-" } else { reason }.to_owned(),
-                skipped.message.clone(),
+                unless_told(&skipped.message, above).to_owned(),
             ]
         })
         .collect();
@@ -191,7 +190,7 @@ mod tests {
 
     #[test]
     fn prints_the_verdict_first_and_sanitizes_text() {
-        let text = report_text(&report(), Style::PLAIN, at("06:00:00"));
+        let text = report_text(&report(), "", Style::PLAIN, at("06:00:00"));
         let expected = "× ATTENTION: nightly-2026-11-30: 1 node held (worker2); 1 node waiting (worker3)\n";
         assert!(text.starts_with(expected), "{text}");
         for part in ["worker1 -> worker2 is broken\\u{1b}[31m", "LonghornRebuilding", "15m", "and 2 more"] {
@@ -202,12 +201,26 @@ mod tests {
     }
 
     #[test]
+    fn repeats_neither_a_cause_nor_a_success() {
+        let mut report = report();
+        let run = &mut report.status.as_mut().expect("a status").runs[0];
+        (run.phase, run.outcome) = ("Succeeded".into(), "Proven".into());
+
+        let text = report_text(&report, "Cause: volume pvc-1 is rebuilding.", Style::PLAIN, at("06:00:00"));
+        assert!(text.contains("LonghornRebuilding  see above") && !text.contains("pvc-1"), "{text}");
+        assert!(text.contains("Succeeded") && !text.contains("Proven"), "{text}");
+
+        let text = report_text(&report, "Cause: volume pvc-2 is rebuilding.", Style::PLAIN, at("06:00:00"));
+        assert!(text.contains("volume pvc-1 is rebuilding"), "{text}");
+    }
+
+    #[test]
     fn a_blocked_post_check_shows_how_to_accept_it() {
         let mut report = report();
         report.spec.kind = maint_core::api::ReportKind::PostCheck.as_str().into();
         let (verdict, message) = ("blocked".into(), "post-check (worker2 booted)".into());
         report.status = Some(MaintenanceReportStatus { verdict, message, ..MaintenanceReportStatus::default() });
-        let text = report_text(&report, Style::PLAIN, at("06:00:00"));
+        let text = report_text(&report, "", Style::PLAIN, at("06:00:00"));
         assert!(text.starts_with("BLOCKED post-check (worker2 booted") && text.contains("--accept REASON"), "{text}");
     }
 
@@ -218,7 +231,7 @@ mod tests {
             report.spec.kind = maint_core::api::ReportKind::Shutdown.as_str().into();
             report.status = Some(MaintenanceReportStatus { verdict: verdict.into(), ..Default::default() });
 
-            let text = report_text(&report, Style::PLAIN, at("06:00:00"));
+            let text = report_text(&report, "", Style::PLAIN, at("06:00:00"));
             assert!(text.starts_with(word), "{text}");
         }
     }
@@ -228,7 +241,7 @@ mod tests {
         let mut report = report();
         report.status = None;
         assert_eq!(
-            report_text(&report, Style::PLAIN, at("06:00:00")),
+            report_text(&report, "", Style::PLAIN, at("06:00:00")),
             "? window-nightly-2026-11-30 is being generated\n"
         );
     }

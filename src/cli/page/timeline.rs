@@ -118,10 +118,7 @@ impl Lane {
                 phase if phase.is_in_flight() && phase != Phase::Held => BUSY,
                 _ => crate::cli::output::run_status(maintenance).as_str(),
             },
-            result: match outcome {
-                "" | "Proven" => maintenance.phase().to_string(),
-                outcome => format!("{} ({outcome})", maintenance.phase()),
-            },
+            result: crate::cli::output::run_result(maintenance.phase(), outcome),
             took: duration(end.duration_since(start).as_secs()),
             spans: phases
                 .into_iter()

@@ -66,6 +66,11 @@ pub fn evidence_lines(evidence: &[Evidence], left_out: usize, max: usize) -> Vec
     lines
 }
 
+/// Whether the evidence of this reason says more than its message.
+pub fn has_telling_evidence(reason: Reason) -> bool {
+    reason != Reason::OutsideWindow
+}
+
 /// Returns the remediation of a finding, followed by its `maint explain` hint.
 pub fn remedy_lines(finding: &Finding) -> impl Iterator<Item = String> {
     finding.outlook.iter().map(ToString::to_string).chain(finding.hint().map(|hint| hint.to_string()))
