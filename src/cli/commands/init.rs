@@ -134,6 +134,7 @@ impl Init {
                 if let Some(values) = &values {
                     report["values"] = json!(values.text);
                     report["warnings"] = json!(values.warnings);
+                    report["wrongArchitecture"] = json!(values.wrong_architecture);
                     report["steps"] = json!(values.steps);
                 }
                 terminal::json(&report)?;

@@ -71,8 +71,7 @@ impl Image {
         ImageName::parse(&self.repository).is_local()
     }
 
-    /// Names the nodes of another architecture than the one in a tag of `deploy/image/archive`. `deploy/upgrade` looks for its
-    /// first words.
+    /// Names the nodes of another architecture than the one in a tag of `deploy/image/archive`.
     pub(super) fn architecture_warning(&self, facts: &Facts) -> Option<String> {
         let (built, _) = self.tag.as_ref()?.split_once('-').filter(|(start, _)| ["amd64", "arm64"].contains(start))?;
         let others = facts.nodes.valid().filter_map(|node| {

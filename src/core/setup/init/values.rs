@@ -42,6 +42,8 @@ pub struct Values {
     pub config: Proposal,
     /// What the values could not be made to cover.
     pub warnings: Vec<String>,
+    /// The warning among those that names the nodes on which the image cannot run.
+    pub wrong_architecture: Option<String>,
     /// The remaining steps, in order.
     pub steps: Vec<Step>,
     /// Whether the steps connect each kured that needs it.
@@ -61,10 +63,12 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
     };
     let others =
         input.chart.map_or("deploy/chart/values.yaml".to_owned(), |chart| format!("`helm show values {chart}`"));
+    let wrong_architecture = image.as_ref().and_then(|image| image.architecture_warning(facts));
     let mut file = Values {
         text: comment(&format!("The values of maint's chart for this cluster. {others} has the other values.")),
         config: propose(&input.init),
-        warnings: image.as_ref().and_then(|image| image.architecture_warning(facts)).into_iter().collect(),
+        warnings: wrong_architecture.iter().cloned().collect(),
+        wrong_architecture,
         steps: Vec::new(),
         connects_kured: false,
         resolved: Vec::new(),

@@ -176,6 +176,12 @@ fn a_kured_on_the_host_network_also_gets_a_dns_policy() {
     let step = kured_step(&values_of(&mut world)).expect("a step");
     let patch = r#"--type merge -p '{"spec":{"template":{"spec":{"dnsPolicy":"ClusterFirstWithHostNet"}}}}'"#;
     assert!(step.contains(patch) && step.contains("--prometheus-url"), "{step}");
+
+    // The review comes after that step, so it must not find the policy that the step replaces.
+    let mut case = world.case();
+    crate::setup::init::assume_connected(&mut case.facts, &case.settings);
+    let policies: Vec<&str> = case.facts.kured_pods.valid().map(|pod| pod.resolver.policy.as_str()).collect();
+    assert_eq!(policies, ["ClusterFirstWithHostNet"; 3]);
 }
 
 #[test]
