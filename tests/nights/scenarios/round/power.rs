@@ -201,31 +201,52 @@ fn failed_post_check_blocks_runs() {
     });
 }
 
+/// Gives n1 a network agent that is not Ready, and reboots that node with an override. After a boot, the agent needs
+/// `start_seconds` to become Ready.
+async fn reboot_for_failing_agent(sim: &Simulation, start_seconds: u64) {
+    let labels = json!({"k8s-app": "cilium"});
+    let pod = json!({"metadata": {"labels": labels, "annotations": {START_ANNOTATION: start_seconds.to_string()}},
+        "spec": {"hostNetwork": true, "nodeSelector": {"kubernetes.io/hostname": "n1"},
+            "containers": [{"name": "main", "image": "cilium"}]}});
+    let agents = json!({"apiVersion": "apps/v1", "kind": "DaemonSet",
+        "metadata": {"name": "cilium", "namespace": "kube-system"},
+        "spec": {"selector": {"matchLabels": labels}, "template": pod}});
+    sim.with(|_, inner, _| seed(inner, agents));
+    sleep(MINUTE).await;
+    sim.with(|_, inner, _| {
+        let agent = inner.store.all("", "pods").find(|pod| pod["metadata"]["labels"]["k8s-app"] == "cilium");
+        let key = ObjectKey::pod("kube-system", object::name(agent.expect("an agent")));
+        edit(inner, &key, |pod| {
+            object::set_condition(pod, "Ready", "False", "", "", start_time());
+        });
+    });
+
+    let spec = json!({"nodeName": "n1", "scope": "reboot", "action": "pod", "trigger": "manual",
+        "overrides": [{"gate": "network-agent", "reason": "it crashes", "by": "person"}]});
+    let request = Maintenance::new(MAINTENANCE, serde_json::from_value(spec).expect("a spec"));
+    Person::new(sim, "person").create(&request).await;
+}
+
+#[test]
+fn node_stays_cordoned_if_its_reboot_does_not_repair_the_network_agent() {
+    let round = super::node_faults::with_canary(Vec::new(), 60 * MINUTE, async |sim| {
+        reboot_for_failing_agent(sim, 7_200).await;
+        sleep(40 * MINUTE).await;
+
+        let status = sim.maintenance().and_then(|run| run.status).expect("a status");
+        assert_eq!((status.phase.as_str(), status.outcome.as_str()), ("Held", "NetworkAgentNotReady"), "{status:?}");
+        let node = sim.object(&ObjectKey::node("n1")).expect("the node");
+        assert_eq!(node["spec"]["unschedulable"], true);
+    });
+    let told = &round.history.notifications;
+    assert!(told.iter().any(|(_, text)| text.contains("n1 stays cordoned") && text.contains("cilium")), "{told:#?}");
+}
+
 /// No pod that needs the network plugin starts on the node until it has rebooted.
 #[test]
 fn node_with_a_failing_network_agent_can_be_rebooted() {
     super::node_faults::with_canary(Vec::new(), 30 * MINUTE, async |sim| {
-        let labels = json!({"k8s-app": "cilium"});
-        let pod = json!({"metadata": {"labels": labels},
-            "spec": {"hostNetwork": true, "nodeSelector": {"kubernetes.io/hostname": "n1"},
-                "containers": [{"name": "main", "image": "cilium"}]}});
-        let agents = json!({"apiVersion": "apps/v1", "kind": "DaemonSet",
-            "metadata": {"name": "cilium", "namespace": "kube-system"},
-            "spec": {"selector": {"matchLabels": labels}, "template": pod}});
-        sim.with(|_, inner, _| seed(inner, agents));
-        sleep(MINUTE).await;
-        sim.with(|_, inner, _| {
-            let agent = inner.store.all("", "pods").find(|pod| pod["metadata"]["labels"]["k8s-app"] == "cilium");
-            let key = ObjectKey::pod("kube-system", object::name(agent.expect("an agent")));
-            edit(inner, &key, |pod| {
-                object::set_condition(pod, "Ready", "False", "", "", start_time());
-            });
-        });
-
-        let spec = json!({"nodeName": "n1", "scope": "reboot", "action": "pod", "trigger": "manual",
-            "overrides": [{"gate": "network-agent", "reason": "it crashes", "by": "person"}]});
-        let request = Maintenance::new(MAINTENANCE, serde_json::from_value(spec).expect("a spec"));
-        Person::new(sim, "person").create(&request).await;
+        reboot_for_failing_agent(sim, 5).await;
         sleep(20 * MINUTE).await;
         assert_eq!(sim.phase().as_str(), "Succeeded", "{:?}", sim.maintenance());
 
