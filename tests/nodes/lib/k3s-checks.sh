@@ -48,12 +48,16 @@ begin_k3s_case() {
 }
 
 k3s_apps_work() {
-  local name node
+  local name
   have_no_faults "${K3S_APPS[@]}"
-  for name in "${K3S_APPS[@]}"; do
-    for node in "${NODES[@]}"; do
-      in_hub curl -fsS --max-time 3 -H "Host: $name" "http://$(address_of "$node")/hostname" >/dev/null || return
-    done
+  for name in "${K3S_APPS[@]}"; do answers_through_ingress "$name" || return; done
+}
+
+# answers_through_ingress APP: at every node's address.
+answers_through_ingress() {
+  local node
+  for node in "${NODES[@]}"; do
+    in_hub curl -fsS --max-time 3 -H "Host: $1" "http://$(address_of "$node")/hostname" >/dev/null || return
   done
 }
 

@@ -31,7 +31,7 @@ install_release() {
 }
 
 # install_last_release [TOML]
-install_last_release() { install_release c326c2e2 0.7.0 "${MAINT_TEST_LAST_BINARY:-}" "${1:-}"; }
+install_last_release() { install_release f5688f5b 0.8.0 "${MAINT_TEST_LAST_BINARY:-}" "${1:-}"; }
 
 upgrade_release() {
   install_with_values "$ROOT/deploy/chart" --set image.tag=y

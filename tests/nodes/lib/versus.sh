@@ -14,14 +14,19 @@ use_surge() {
   use_default_waits "\$a [drain]\nsteer = true\n$volumes\n$surge" --set surge.enabled=true,steering.enabled=true
 }
 
-# use_side SIDE: plain kured has its defaults and the period that it has with maint, which is not running.
-use_side() {
+# kured has its defaults, and a period of ten seconds.
+use_plain_kured() {
   [[ -e $STATE/bin/kured ]] || echo "note: MAINT_TEST_KURED is not set, so these figures are the fake kured's"
+  kubectl -n kube-system patch daemonset kured --type json \
+    -p '[{"op": "add", "path": "/spec/template/spec/containers/0/args", "value": ["--period=10s"]}]'
+  kubectl -n kube-system rollout status daemonset/kured --timeout=240s
+}
+
+# use_side SIDE: beside plain kured, maint is not running.
+use_side() {
   if [[ $1 == kured ]]; then
     kubectl -n "$NAMESPACE" scale deployment/maint --replicas=0
-    kubectl -n kube-system patch daemonset kured --type json \
-      -p '[{"op": "replace", "path": "/spec/template/spec/containers/0/args", "value": ["--period=10s"]}]'
-    kubectl -n kube-system rollout status daemonset/kured --timeout=120s
+    use_plain_kured
   else
     kubectl -n "$NAMESPACE" scale deployment/maint --replicas=2
     install_kured
