@@ -64,7 +64,7 @@ spec:
       containers:
         - name: maint
           # A placeholder: build ../image/Dockerfile and set your image with `images:` in an overlay.
-          image: maint:0.8.0
+          image: maint:0.9.0
           args:
             - serve
           env:

@@ -1,5 +1,5 @@
 # A static maint binary in an otherwise empty image. From the repository root:
-#   docker build -f deploy/image/Dockerfile -t registry.example/maint:0.8.0 .
+#   docker build -f deploy/image/Dockerfile -t registry.example/maint:0.9.0 .
 # Pin the builder image by digest for reproducible builds. config.json has the same settings for `archive`.
 FROM rust:1.100-bookworm AS build
 WORKDIR /maint
