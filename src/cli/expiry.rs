@@ -30,8 +30,7 @@ impl Expiry {
     /// Fails if it is not in the future.
     pub fn instant(&self, now: Timestamp, settings: &Settings) -> Result<Option<Timestamp>, Failure> {
         let until = self.duration.map(Until::For).or(self.until);
-        let zone = settings.zone().cloned().unwrap_or(maint_core::config::Zone::UTC);
-        until.map(|until| until.instant(now, &zone)).transpose().map_err(Failure::usage)
+        until.map(|until| until.instant(now, settings.zone())).transpose().map_err(Failure::usage)
     }
 }
 

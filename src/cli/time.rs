@@ -48,11 +48,16 @@ impl std::str::FromStr for Until {
 
 impl Until {
     /// Resolves to a timestamp, truncated to seconds.
-    /// Fails if it is not in the future.
-    pub fn instant(self, now: Timestamp, zone: &Zone) -> Result<Timestamp, String> {
+    /// Fails if it is not in the future, or is a day without a `zone`. A guessed zone could end it before that day's window.
+    pub fn instant(self, now: Timestamp, zone: Option<&Zone>) -> Result<Timestamp, String> {
         let at = match self {
             Self::At(at) => at,
             Self::Day(day) => {
+                let Some(zone) = zone else {
+                    return Err(format!(
+                        "no window's time zone is known, so give --until a time with a zone, such as {day}T23:59:00+01:00"
+                    ));
+                };
                 let end = day.tomorrow().and_then(|next| next.to_zoned(zone.rules().clone()));
                 end.map_err(|_| "the end is too far in the future".to_owned())?.timestamp()
             }
@@ -116,8 +121,12 @@ mod tests {
         ];
         let zone = "Europe/Berlin".parse().expect("a zone");
         for (text, expected) in rows {
-            let got = text.parse::<Until>().and_then(|until| until.instant(now, &zone));
+            let got = text.parse::<Until>().and_then(|until| until.instant(now, Some(&zone)));
             assert_eq!(got.ok().map(|at| at.to_string()).as_deref(), expected, "{text}");
         }
+
+        let without_zone = |text: &str| text.parse::<Until>().and_then(|until| until.instant(now, None));
+        assert!(without_zone("2026-12-05").is_err_and(|error| error.ends_with("2026-12-05T23:59:00+01:00")));
+        assert!(without_zone("2026-12-05T23:59:00+01:00").is_ok() && without_zone("8h").is_ok());
     }
 }
