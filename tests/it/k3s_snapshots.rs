@@ -71,6 +71,17 @@ fn only_the_single_dns_replica_blocks_a_new_k3s() {
     assert_eq!(reasons(&document(&run), "block"), ["CoreDNSReplicasInsufficient CoreDNSReplicasColocated"; 3]);
 }
 
+/// An installation keeps its own settings, which `init` has not reviewed.
+#[test]
+fn init_promises_a_result_of_its_steps_only_if_they_install_its_settings() {
+    for (snapshot, assumption) in
+        [(BEFORE, "After the steps below, nothing"), (ONE_SERVER, "With this configuration, nothing")]
+    {
+        let run = maint(&["init", "--values", "--from", snapshot]);
+        assert!(run.stderr.contains(assumption), "{run}");
+    }
+}
+
 #[test]
 fn the_values_for_a_new_k3s_leave_no_obstacle_and_keep_traefik_up() {
     let run = maint(&["init", "--values", "--from", BEFORE, "-o", "json"]);

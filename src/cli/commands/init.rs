@@ -98,7 +98,8 @@ impl Init {
             Output::Text => {
                 terminal::document(values.as_ref().map_or(&proposal.text, |values| &values.text))?;
 
-                let mut text = describe(&obstacles, values.is_some());
+                // No step gives an installation the reviewed settings.
+                let mut text = describe(&obstacles, values.is_some() && installed.is_none());
                 text.append(advice);
                 for found in &look_alikes {
                     text.section(format!("warning: {found}")).line(format!("help: {}", found.remedy()));
@@ -161,8 +162,8 @@ pub(super) async fn gather_again(
     Ok(Some(input.gather(common, settings, init::sources(), None).await?))
 }
 
-fn describe(obstacles: &[Obstacle], has_steps: bool) -> Text {
-    let assuming = if has_steps { "After the steps below" } else { "With this configuration" };
+fn describe(obstacles: &[Obstacle], steps_install_it: bool) -> Text {
+    let assuming = if steps_install_it { "After the steps below" } else { "With this configuration" };
     let mut text = Text::new();
     let groups = [
         (Status::Block, "would block reboots every night"),

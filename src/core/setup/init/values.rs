@@ -97,7 +97,8 @@ pub fn values(input: &ValuesInput<'_>) -> Values {
     file.add_surge(SurgeOffer::from_input(&input.init, &file.config.settings, input.installed));
     file.add_monitoring(input);
     file.add(
-        "Tests DNS on a node after its reboot. It lets maint create unprivileged pods in the namespace maint-canary.",
+        "Tests DNS on a node before its drain and after each boot. It lets maint create unprivileged pods in the \
+         namespace maint-canary.",
         "canary:\n  enabled: true",
     );
     file.add("To get messages in Slack, add the URL of an incoming webhook.", "# secrets:\n#   slack-url: https://...");
