@@ -133,7 +133,7 @@ fn lasting(since: Option<Timestamp>, now: Timestamp) -> String {
 impl View {
     /// Builds the page for a snapshot, or for the reason why there is none. Times are in the zone of the first window.
     pub fn new(snapshot: Result<&Snapshot, &str>, settings: &Settings, now: Timestamp) -> Self {
-        let zone = settings.zone().cloned().unwrap_or(Zone::UTC);
+        let zone = settings.display_zone();
         let now = snapshot.map_or(now, Snapshot::now);
         let mut overview = snapshot.ok().map(|read| Overview::from_report(&read.status, MAX_ITEMS));
         let explained = overview.as_mut().map_or_default(|overview| std::mem::take(&mut overview.explained));

@@ -264,6 +264,7 @@ fn finished(target: &Target, run: &Maintenance) -> RebootRow {
         _ => RebootResult::Stopped,
     };
     let message = run.status.as_ref().map_or("", |status| status.message.as_str());
-    let row = target.row(result, Some(run.name()), format!("{} ({}): {message}", run.phase(), outcome(run)));
+    let row =
+        target.row(result, Some(run.name()), format!("{}: {message}", output::run_result(run.phase(), outcome(run))));
     RebootRow { cancelled: run.phase() == Phase::Cancelled && outcome(run) == Outcome::Cancelled.as_str(), ..row }
 }

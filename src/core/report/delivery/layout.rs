@@ -29,7 +29,7 @@ impl Origin {
     /// The origin of a service with these settings.
     pub fn from_settings(settings: &Settings) -> Self {
         let name = settings.cluster_name.as_deref().filter(|name| !name.trim().is_empty());
-        let zone = settings.zone().cloned().unwrap_or(Zone::UTC);
+        let zone = settings.display_zone();
         Self { cluster: name.unwrap_or(DEFAULT_CLUSTER).to_owned(), namespace: settings.namespace.clone(), zone }
     }
 }

@@ -51,7 +51,7 @@ pub(super) fn mark(
 
 /// Says when the next week's first report is due, so that a user can tell silence from a maint that has stopped.
 fn announce_next(content: &mut Content, input: &WindowInput<'_>) {
-    let zone = input.settings.zone().cloned().unwrap_or(Zone::UTC);
+    let zone = input.settings.display_zone();
     let today = input.now.to_zoned(zone.rules().clone());
     let monday = today.nth_weekday(1, Weekday::Monday).and_then(|monday| monday.start_of_day());
     let Some(next) = monday.ok().and_then(|monday| input.settings.schedule().next(monday.timestamp(), 1).pop()) else {
@@ -133,7 +133,7 @@ fn of_wait(request: &Skipped, input: &WindowInput<'_>, earlier: &[MaintenanceRep
 
 /// The receivers that have got a quiet report in this calendar week.
 fn served_this_week(input: &WindowInput<'_>, earlier: &[MaintenanceReport]) -> BTreeSet<String> {
-    let zone = input.settings.zone().cloned().unwrap_or(Zone::UTC);
+    let zone = input.settings.display_zone();
     let this_week = week_of(input.now, &zone);
 
     let mut served = BTreeSet::new();

@@ -20,9 +20,14 @@ impl Settings {
         self.windows.first().map(|window| &window.zone)
     }
 
-    /// A time for a message, in that zone or else in UTC.
+    /// The zone of the times in messages and on the page: that one, or else UTC.
+    pub fn display_zone(&self) -> Zone {
+        self.zone().cloned().unwrap_or(Zone::UTC)
+    }
+
+    /// A time for a message.
     pub(crate) fn local_time(&self, at: Timestamp) -> String {
-        super::local(at, self.zone().unwrap_or(&Zone::UTC))
+        super::local(at, &self.display_zone())
     }
 
     /// The schedule with all configured windows.
