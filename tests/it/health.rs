@@ -49,7 +49,7 @@ fn status_doctor_and_report_agree() {
     let rows = [
         (healthy(), [0, 0, 0], ""),
         (healthy().with_run(&failed), [5, 3, 5], "maint reboot worker1"),
-        (crashing, [3, 3, 3], "kubectl -n maint logs --previous maint-0"),
+        (crashing, [3, 3, 3], "kubectl -n maint logs maint-0"),
     ];
     for (api, codes, command) in rows {
         for (subcommand, code) in ["status", "doctor", "report"].into_iter().zip(codes) {

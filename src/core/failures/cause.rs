@@ -100,7 +100,9 @@ pub(super) fn inspection(pods: &Pods<'_>, pod: Option<&Pod>, now: Timestamp) -> 
             let is_only_pod = kind == "Deployment" && pods.live.len() == 1;
             let source = if is_only_pod { format!("deploy/{name}") } else { quoted(&pod.metadata.name) };
             let container = pod.failing_init_container().map_or_default(|name| format!(" -c {}", quoted(name)));
-            command!("kubectl -n {namespace} logs {source}{container} --previous")
+            // Between two starts, the kubelet serves the container that has crashed. With `--previous` it can look for
+            // the one before that, which it has removed.
+            command!("kubectl -n {namespace} logs {source}{container}")
         }
         Some(pod) => command!("kubectl -n {namespace} describe pod {}", quoted(&pod.metadata.name)),
         None => command!("kubectl -n {namespace} get events"),

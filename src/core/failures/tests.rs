@@ -171,7 +171,7 @@ fn an_alert_has_the_object_the_cause_and_the_commands() {
     let expected = [
         CRASHED,
         "shop/web exits with 1 on worker2. worker2 has kernel 6.8.0-90; it worked on 6.8.0-85.",
-        "See why: kubectl -n shop logs deploy/web --previous",
+        "See why: kubectl -n shop logs deploy/web",
         "Go on without it: maint resume run --accept",
     ];
     assert_eq!(notified(|_| {}, &[]), expected);
@@ -189,7 +189,7 @@ fn a_new_failure_leads_its_alert_and_hides_nothing() {
 
     assert_eq!(lines[0], "web has crashed, and worker3 is down");
     assert_eq!(lines[2], "Also: volume data may lack its last writes, worker3 has not recovered.");
-    assert_eq!(lines[3], "See why: kubectl -n shop logs deploy/web --previous");
+    assert_eq!(lines[3], "See why: kubectl -n shop logs deploy/web");
     assert_eq!(lines[5], "See more (worker3): kubectl describe node worker3");
 }
 

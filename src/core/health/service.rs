@@ -169,9 +169,9 @@ fn unhealthy_replica(input: &HealthInput<'_>, pod: &Pod) -> Option<HealthEntry> 
     let diagnosis = pod.diagnosis.as_deref().cloned().unwrap_or_default();
     if Fault::with_patience(pod, input.now, REPLICA_PATIENCE) == Some(Fault::Crash) {
         // A Ready replica may have recovered.
-        let level = if pod.is_ready() { Level::Warning } else { Level::Broken };
+        let (level, logs) = if pod.is_ready() { (Level::Warning, "logs --previous") } else { (Level::Broken, "logs") };
         let summary = format!("CRASHING: replica {name}, {}", count(pod.restarts, "restart"));
-        let next = NextStep::required("Read its log", kubectl("logs --previous"));
+        let next = NextStep::required("Read its log", kubectl(logs));
         let exit = diagnosis.exit.map(|exit| format!("exit code {}: {}", exit.code, exit.cause));
         return Some(
             HealthEntry::new(ProblemKind::ReplicaUnhealthy, level, summary, next).detail(exit.unwrap_or_default()),

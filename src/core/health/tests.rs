@@ -368,7 +368,7 @@ fn the_service_needs_a_leader_and_working_replicas() {
         ("expired", |c| c.lease = Some(lease("a", 31)), NO_LEADER),
         ("a hand-over", |c| c.lease = Some(lease("", 2)), "warning no-leader: kubectl -n maint get pods"),
         ("released and not taken", |c| c.lease = Some(lease("", 31)), NO_LEADER),
-        ("crash loop", |c| c.replica("False", 2, "CrashLoopBackOff", 5), "broken replica-unhealthy: kubectl -n maint logs --previous maint-0"),
+        ("crash loop", |c| c.replica("False", 2, "CrashLoopBackOff", 5), "broken replica-unhealthy: kubectl -n maint logs maint-0"),
         ("between two crashes", |c| c.replica("True", 3, "", 60), "warning replica-unhealthy: kubectl -n maint logs --previous maint-0"),
         ("one restart", |c| c.replica("True", 1, "", 60), ""),
         ("restarts by power cycles", |c| { c.replica("True", 3, "", 60); c.power_cycle(); }, ""),

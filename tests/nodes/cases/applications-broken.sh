@@ -24,7 +24,7 @@ expect 1 "" notified "last seen failing"
 expect 5 "DOWN: crashing" maint status
 
 kubectl -n night create configmap settings
-wait_until 60 expect 0 "no license" kubectl -n night logs deployment/crashing --previous
+wait_until 60 expect 0 "no license" kubectl -n night logs deployment/crashing
 for name in crashing private; do
   kubectl -n night patch deployment "$name" -p '{"spec": {"template": {"spec": {"nodeSelector": {"kubernetes.io/hostname": "worker1"}}}}}'
   kubectl -n night delete pods -l "app=$name" --wait=false
