@@ -385,6 +385,12 @@ fn operator_commands_depend_on_the_phase() {
             0,
             "worker2-x7k2m: accepted; the run continues as if verification had passed",
         ),
+        (
+            "Settling",
+            &["resume", "worker2-x7k2m", "--accept"],
+            6,
+            "error: the run is Settling: you can accept what it waits for once it is held, at its deadline\n",
+        ),
         ("Draining", &["resume", "worker2-x7k2m"], 6, "error: the run is Draining: only a Held run can be resumed\n"),
         (
             "Held",

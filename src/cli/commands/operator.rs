@@ -281,6 +281,9 @@ fn resume_effect(maintenance: &Maintenance, accept: bool) -> Result<&'static str
         {
             Ok("accepted; the node may reboot although that can leave the DaemonSet without a working pod")
         }
+        Phase::Settling if accept => {
+            Err("the run is Settling: you can accept what it waits for once it is held, at its deadline".to_owned())
+        }
         phase if phase.is_terminal() => Err(format!("the run has finished: {phase}")),
         phase => Err(format!("the run is {phase}: only a Held run can be resumed")),
     }

@@ -10,7 +10,7 @@ use maint_core::api::v1alpha1::{
 use maint_core::api::{Explanation, Lenient, NextStep, Phase, Status, Time};
 use maint_core::command;
 use maint_core::report::findings;
-use maint_core::text::duration;
+use maint_core::text::{duration, list};
 use serde::Serialize;
 
 use super::header::Header;
@@ -18,6 +18,9 @@ use super::health::write_step;
 use super::kured;
 use super::text::{format_age, run_result, unless_told};
 use crate::cli::terminal::{Line, Style, Text, local_time};
+
+/// The most workloads that a step names.
+const MAX_OUTAGES: usize = 3;
 
 /// A complete Maintenance as a machine-readable document of `kind: MaintenanceResult`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -169,6 +172,14 @@ fn next_steps(maintenance: &Maintenance, now: Timestamp) -> Vec<NextStep> {
             step.required = false;
         }
         steps.insert(0, NextStep::optional("For the present state", command!("maint status")));
+    }
+    if let Some(status) = &maintenance.status
+        && maintenance.phase().is_in_flight()
+        && !status.outages.is_empty()
+        && !steps.iter().any(|step| step.required)
+    {
+        let advice = format!("Repair {}; see", list(&status.outages, MAX_OUTAGES));
+        steps.insert(0, NextStep::required(advice, command!("maint status")));
     }
     if is_down_again(maintenance) {
         steps.insert(0, NextStep::required("Check the node's power and network; see", command!("maint status")));
@@ -478,6 +489,19 @@ mod tests {
         for (row, run, wanted) in rows {
             assert_eq!(commands(&run), wanted, "{row}");
         }
+    }
+
+    #[test]
+    fn a_run_in_flight_needs_its_user_once_an_application_is_down() {
+        let run = maintenance("Settling", |status| {
+            status.outages = vec!["Deployment home/wiki".into()];
+            let wiki = serde_json::json!({"kind": "Deployment", "namespace": "home", "name": "wiki", "seconds": 146,
+                "countedUntil": "2026-11-30T01:25:00Z"});
+            status.downtime = serde_json::from_value(serde_json::json!({"workloads": [wiki]})).ok();
+        });
+        let text = details(&run, Style::PLAIN, at("01:30:00"));
+        assert!(text.contains("\naction required\n  Repair Deployment home/wiki; see:"), "{text}");
+        assert!(text.contains("counted until 2026-11-30T01:25:00Z"), "{text}");
     }
 
     #[test]

@@ -2,6 +2,8 @@
 
 use maint_core::api::v1alpha1::{DowntimeStatus, WorkloadDowntime};
 
+use crate::cli::terminal::local_time;
+
 /// The title of the rows.
 pub(super) const TITLE: &str = "time without a Ready pod";
 
@@ -12,7 +14,10 @@ pub(super) fn rows(downtime: &DowntimeStatus) -> Vec<Vec<String>> {
         rows.push(vec![format!("{} more", downtime.workloads_left_out), "not listed".to_owned()]);
     }
     if !downtime.complete && !rows.is_empty() {
-        rows.push(vec!["(incomplete)".to_owned(), String::new()]);
+        // The count of a run in flight is stored only now and then.
+        let until = downtime.affected().filter_map(|one| one.counted_until.as_ref()).min_by_key(|at| at.instant());
+        let note = until.map_or_default(|at| format!("counted until {}", local_time::event(at)));
+        rows.push(vec!["(incomplete)".to_owned(), note]);
     }
     rows
 }
