@@ -65,6 +65,11 @@ impl Until {
                 now.checked_add(duration).map_err(|_| "the end is too far in the future".to_owned())?
             }
         };
+        if let Self::Day(day) = self
+            && at <= now
+        {
+            return Err(format!("--until {day} is not in the future: that day has ended"));
+        }
         if at <= now {
             return Err(format!("--until {at} is not in the future (the current time is {now})"));
         }

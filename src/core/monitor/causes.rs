@@ -67,7 +67,7 @@ impl Causes<'_> {
             return "every node booted".to_owned();
         }
         if self.every_node && self.booted.is_empty() {
-            return "no node has been verified yet".to_owned();
+            return "no node had been verified before".to_owned();
         }
         fn names<'a>(nodes: &[&'a Node]) -> Vec<&'a str> {
             nodes.iter().map(|node| node.metadata.name.as_str()).collect()

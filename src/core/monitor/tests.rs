@@ -158,7 +158,7 @@ fn post_check_triggers() {
         ("nothing happened", |_| {}, ""),
         ("a boot", |l| l.boots("worker2"), "worker2 rebooted outside maint"),
         ("power-on", |l| for name in NODES { l.boots(name) }, "every node booted"),
-        ("the first day", |l| for name in NODES { l.node(name)["metadata"]["annotations"] = json!({}) }, "no node has been verified yet"),
+        ("the first day", |l| for name in NODES { l.node(name)["metadata"]["annotations"] = json!({}) }, "no node had been verified before"),
         ("a new worker", |l| l.joins("w4"), "first check of w4"),
         ("an ignored node", |l| { l.joins("w4"); l.mutate = |c| c.settings.limits.ignore_nodes = vec!["w4".into()] }, ""),
         ("switched off", |l| { l.boots("worker2"); l.mutate = |c| c.settings.monitor.post_check = false }, ""),

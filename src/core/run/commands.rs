@@ -75,7 +75,7 @@ impl Run<'_> {
             )),
             _ => {
                 self.warn(format!(
-                    "{} cancelled the run after commit: maint still verifies the node",
+                    "{} asked to cancel the run too late: maint still verifies the node",
                     command.author()
                 ));
                 self.notify_operator_of_cancel(phase, &command.author());

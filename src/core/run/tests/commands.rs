@@ -225,7 +225,7 @@ const CANCEL: &[Row] = &[
         .succeeds()
         .effects("add-finalizer cordon evict uncordon mark-proven remove-finalizer")
         .messages(WARNED)
-        .says("anna cancelled the run after commit: maint still verifies the node"),
+        .says("anna asked to cancel the run too late: maint still verifies the node"),
     case("the claim came during the rollback")
         .spec(unclaimed)
         .events(&[
@@ -238,13 +238,13 @@ const CANCEL: &[Row] = &[
         .succeeds()
         .effects("add-finalizer cordon evict uncordon mark-proven remove-finalizer")
         .messages(WARNED)
-        .says("anna cancelled the run after commit"),
+        .says("anna asked to cancel the run too late"),
     case("the pod came during the rollback")
         .events(&[(Acting, 1, offer_without_pod), (Acting, 0, cancel), (BackingOut, 3, late_pod)])
         .succeeds()
         .effects("add-finalizer cordon evict uncordon mark-proven delete-action-pod remove-finalizer")
         .messages(WARNED)
-        .says("anna cancelled the run after commit"),
+        .says("anna asked to cancel the run too late"),
     case("no pod came")
         .events(&[(Acting, 1, offer_without_pod), (Acting, 0, cancel)])
         .is_cancelled("Cancelled")
@@ -253,7 +253,7 @@ const CANCEL: &[Row] = &[
         .events(&[(Returning, 1, cancel)])
         .succeeds()
         .messages(WARNED)
-        .says("anna cancelled the run after commit: maint still verifies the node"),
+        .says("anna asked to cancel the run too late: maint still verifies the node"),
     case("after the go: the operator is notified")
         .spec(idle_operator)
         .events(&[(Returning, 1, cancel)])
@@ -282,7 +282,7 @@ const CANCEL: &[Row] = &[
     case("while verifying, --accept does not count")
         .events(&[(Returning, 0, break_path), (Verifying, 1, cancel_accept)])
         .is_held("KubeletUnreachable")
-        .says("cancelled the run after commit"),
+        .says("asked to cancel the run too late"),
     case("while held").setup(stays_down).events(&[(Held, 1, cancel)]).is_held("NodeNotBack").says(
         "anna cancelled the run while it was held: the node is left unchanged until `maint cancel \
              worker2-1 --accept`",

@@ -247,7 +247,7 @@ const WITHOUT_GRANT: &[Row] = &[
         .succeeds()
         .effects(SUCCEEDED)
         .messages(WARNED)
-        .says("anna cancelled the run after commit"),
+        .says("anna asked to cancel the run too late"),
     case("a stale lock: the run does not start")
         .spec(by_kured)
         .setup(no_reboot_request)

@@ -111,7 +111,7 @@ const CLOSING: &[Row] = &[
         .succeeds()
         .effects(SUCCEEDED)
         .messages(WARNED)
-        .says("anna cancelled the run after commit: maint still verifies the node"),
+        .says("anna asked to cancel the run too late: maint still verifies the node"),
     case("deleted with the go under way")
         .spec(by_kured)
         .setup(slow)
@@ -303,7 +303,7 @@ const CLOSING: &[Row] = &[
         .succeeds()
         .effects(SUCCEEDED)
         .messages(WARNED)
-        .says("anna cancelled the run after commit"),
+        .says("anna asked to cancel the run too late"),
     case("another Node object: spent")
         .spec(by_kured)
         .setup(very_slow)
