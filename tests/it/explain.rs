@@ -53,7 +53,11 @@ fn every_outcome_phase_check_and_operation_can_be_explained() {
 #[test]
 fn ignores_case_and_suggests_the_nearest_name() {
     assert_eq!(maint(&["explain", "halted"]).code, 0);
-    let rows = [("longhorn-volume", "longhorn-volumes"), ("LonghornVolumeRebuild", "LonghornVolumeRebuilding")];
+    let rows = [
+        ("longhorn-volume", "longhorn-volumes"),
+        ("LonghornVolumeRebuild", "LonghornVolumeRebuilding"),
+        ("PodWithoutControler", "PodWithoutController"),
+    ];
     for (typo, nearest) in rows {
         let run = maint(&["explain", typo]);
         assert_eq!(run.code, 2, "{run}");

@@ -14,6 +14,9 @@ const MAX_SECTIONS: usize = 3;
 const MAX_NAMES: usize = 5;
 /// A word that lacks at most this many letters of a name is taken for that name.
 const MAX_MISSING_LETTERS: usize = 3;
+/// A word of at least this length that has at most [`MAX_TYPOS`] wrong letters is taken for that name.
+const MIN_TYPO_LETTERS: usize = 10;
+const MAX_TYPOS: usize = 2;
 const SYMPTOMS: &str = "runbooks/guide/symptoms.md";
 
 /// The answer as Markdown. Fails with the name that the phrase seems to misspell.
@@ -31,7 +34,9 @@ pub(super) fn to(phrase: &str, known: Vec<String>) -> Result<Text, String> {
         let is_cut_short = nearest.strip_prefix(phrase).is_some_and(|rest| rest.len() <= MAX_MISSING_LETTERS);
         // An everyday word, such as `backup`, can also begin a name.
         let is_word = phrase.chars().all(char::is_lowercase) && !found.is_empty();
-        if (is_cut_short && !is_word) || !has_hit {
+        // The parts of a long name, such as `Pod`, are in many headings.
+        let is_typo = phrase.len() >= MIN_TYPO_LETTERS && strsim::damerau_levenshtein(phrase, &nearest) <= MAX_TYPOS;
+        if ((is_cut_short || is_typo) && !is_word) || !has_hit {
             return Err(nearest);
         }
     }
