@@ -169,8 +169,13 @@ impl RequestArgs {
         }
 
         if self.yes {
+            let mut text = output::plan_warnings(&report, stderr_style(common));
+            // A command that watches the run says this itself.
+            if !watches && report.verdict == Verdict::Blocked {
+                text.append(why_blocked(&report, false));
+            }
             // A script may have closed stderr, which must not keep the run from being requested.
-            let _ = terminal::stderr(output::plan_warnings(&report, stderr_style(common)));
+            let _ = terminal::stderr(text);
             return Ok(None);
         }
         let mut plan = output::short_plan(&report, stderr_style(common));

@@ -118,3 +118,14 @@ fn a_command_tells_a_cause_once() {
         assert!(!run.stdout.contains("expected open") && !run.stdout.contains("Proven"), "{run}");
     }
 }
+
+#[cfg_attr(target_os = "linux", test)]
+#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "not a test here"))]
+#[cfg_attr(target_os = "linux", ignore = "long")]
+fn a_request_that_nobody_watches_says_what_blocks_it() {
+    let (_served, kubeconfig, config) = crate::demo::serve("last-copy");
+    let environment = [("LANG", "C.UTF-8"), ("MAINT_CONFIG", config.as_str()), ("KUBECONFIG", kubeconfig.as_str())];
+    let run = maint_with(&["reboot", "n2", "--action", "external", "--yes", "--detach"], &environment);
+    assert_eq!(run.code, 0, "{run}");
+    assert!(run.stderr.contains("LonghornLastReplicaOnTarget") && run.stderr.contains("The request waits"), "{run}");
+}
