@@ -177,6 +177,34 @@ fn an_alert_has_the_object_the_cause_and_the_commands() {
     assert_eq!(notified(|_| {}, &[]), expected);
 }
 
+/// A hold has ended the run after its drain, and the replacement fits no other node.
+fn left_cordoned(world: &mut World, manager: &str) {
+    let mut pod = crate::testing::pod("web-a");
+    pod["spec"]["nodeName"] = Value::Null;
+    pod["status"] = json!({"phase": "Pending", "conditions": [{"type": "PodScheduled", "status": "False",
+        "reason": "Unschedulable", "message": "0/3 nodes are available", "lastTransitionTime": ago(500)}]});
+    world.set(WorkloadPods, &[pod]);
+
+    let down = json!({"object": "Deployment shop/web", "reason": "WorkloadNotRecovered", "message": "it lacks a pod"});
+    *status(world) = json!({"phase": "Cancelled", "outcome": "NodeOnHold", "stepStartedAt": ago(60), "drain": {},
+        "node": {"bootIdBefore": "a"}, "unrecovered": [down]});
+    let node = world.named(Nodes, "worker2");
+    node["spec"]["unschedulable"] = json!(true);
+    node["metadata"]["managedFields"] =
+        json!([{"manager": manager, "operation": "Update", "fieldsV1": {"f:spec": {"f:unschedulable": {}}}}]);
+}
+
+#[test]
+fn the_alert_names_the_cordon_that_a_hold_has_left() {
+    let lines = notified(|world| left_cordoned(world, names::FIELD_MANAGER), &[]);
+    assert_eq!(lines[1], "shop/web has a pod that no node takes.");
+    assert_eq!(lines[2], "worker2 is still cordoned. If it may run pods: kubectl uncordon worker2");
+
+    // maint does not know why a user has cordoned a node.
+    let lines = notified(|world| left_cordoned(world, "kubectl"), &[]);
+    assert_eq!(lines[2], "See why: kubectl -n shop describe pod web-a");
+}
+
 #[test]
 fn a_new_failure_leads_its_alert_and_hides_nothing() {
     let others = [

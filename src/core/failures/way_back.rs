@@ -1,4 +1,4 @@
-//! The way back for a workload that crashes on other software, while the node that it came from is unchanged.
+//! The way back for a workload that fails after a drain, while the node that it came from is unchanged.
 
 use super::Input;
 use crate::api::{NextStep, Phase, WorkloadName};
@@ -11,8 +11,24 @@ use crate::text::quoted;
 /// The most nodes that the command cordons. In a larger cluster, the runbook describes the way.
 const MAX_CORDONED: usize = 4;
 
-/// The commands that return a crashing pod to the software on which it worked.
+/// The commands that return a pod to its node, if that helps.
 pub(super) fn next_step(workload: &WorkloadName, pod: &Pod, run: &RunRecord, input: &Input<'_>) -> Option<NextStep> {
+    if pod.unschedulable().is_some() { uncordon(run, input) } else { to_old_software(workload, pod, run, input) }
+}
+
+/// The command for a node that a hold has left cordoned before its reboot.
+fn uncordon(run: &RunRecord, input: &Input<'_>) -> Option<NextStep> {
+    let former = input.facts.nodes.named(&run.node)?;
+    if run.is_committed || !former.is_ready() || !former.has_kept_cordon() {
+        return None;
+    }
+
+    let advice = format!("{} is still cordoned. If it may run pods", run.node);
+    Some(NextStep::required(advice, command!("kubectl uncordon {}", quoted(&run.node))))
+}
+
+/// The commands that return a crashing pod to the software on which it worked.
+fn to_old_software(workload: &WorkloadName, pod: &Pod, run: &RunRecord, input: &Input<'_>) -> Option<NextStep> {
     let Input { facts, settings, now, .. } = *input;
     let old = &run.software_before;
     let former = facts.nodes.named(&run.node)?;

@@ -28,7 +28,12 @@ impl Node {
         self.unschedulable && self.unschedulable_manager.as_deref() == Some(FIELD_MANAGER)
     }
 
-    /// The same for kured's field manager.
+    /// Whether it has maint's cordon, but no run will remove that. A rollback leaves it so during a hold.
+    pub fn has_kept_cordon(&self) -> bool {
+        self.is_cordoned_by_maint() && self.owner().is_none()
+    }
+
+    /// Whether kured's field manager owns `spec.unschedulable`.
     pub fn is_cordoned_by_kured(&self) -> bool {
         self.unschedulable && self.unschedulable_manager.as_deref() == Some(KURED_FIELD_MANAGER)
     }

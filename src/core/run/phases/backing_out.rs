@@ -127,8 +127,7 @@ fn roll_back(run: &mut Run<'_>, node: &Node) -> Flow {
     cordon::release_node(run, node, keep)?;
     if node.unschedulable && !run.was_unschedulable() {
         // The hold may have ended since an earlier step left the cordon.
-        let was_kept = node.owner().is_none() && node.is_cordoned_by_maint();
-        if keep || was_kept {
+        if keep || node.has_kept_cordon() {
             let name = run.node_name();
             run.warn(format!(
                 "{STAYS_CORDONED} because of a hold; after its release, run: {}",
