@@ -376,7 +376,8 @@ pub(super) fn notifications(text: &mut Text, outbox: &[OutboxEntry]) {
 #[cfg(test)]
 mod tests {
     use maint_core::api::v1alpha1::{
-        DrainStatus, EvidenceStatus, MatrixStatus, NodeStatus, OperatorCommand, PendingDelivery, TimelineEntry,
+        DrainStatus, EvidenceStatus, MatrixStatus, MessageTopic, NodeStatus, OperatorCommand, PendingDelivery,
+        TimelineEntry,
     };
     use maint_core::text::command::plain;
 
@@ -484,6 +485,11 @@ mod tests {
             ),
             ("succeeded", maintenance("Succeeded", |_| {}), vec![]),
             ("blocked", maintenance("Pending", needs_fix), vec!["maint explain KuredLockHeld"]),
+            (
+                "halted after its reboot",
+                maintenance("Uncordoning", |s| s.message_topic = MessageTopic::Halt.into()),
+                vec!["maint unhalt"],
+            ),
             ("in progress", maintenance("Draining", |_| {}), vec![]),
         ];
         for (row, run, wanted) in rows {

@@ -4,7 +4,9 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::v1alpha1::{FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, Regression, StoppedBy};
+use super::v1alpha1::{
+    FindingStatus, Maintenance, MaintenanceSpec, MaintenanceStatus, MessageTopic, Regression, StoppedBy,
+};
 use super::{Action, GateId, Outcome, Phase, Reason, Trigger};
 use crate::text::command::Command;
 use crate::text::{lowercase_first, quoted};
@@ -119,7 +121,8 @@ pub fn next_steps(name: &str, spec: &MaintenanceSpec, status: &MaintenanceStatus
             steps.sort_by_key(|step| !step.required);
             steps
         }
-        _ if status.halted_since.is_some() => {
+        // The first is set only before the commit.
+        _ if status.halted_since.is_some() || status.message_topic == MessageTopic::Halt => {
             vec![NextStep::required("To continue after the halt", command!("maint unhalt"))]
         }
         Phase::Pending => run.pending().into_iter().collect(),
@@ -247,7 +250,8 @@ impl Subject<'_> {
         match (&spec.action_done, &spec.cancel) {
             (None, None) if by_user => vec![
                 if status.reboots {
-                    let advice = "Perform the action. The run continues when the node has booted; to follow it";
+                    let advice =
+                        format!("{}. The run continues when it has booted; to follow it", self.manual_action());
                     NextStep::required(advice, command!("maint show {name}"))
                 } else {
                     NextStep::required("Perform the action, then report it", done)

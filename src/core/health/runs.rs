@@ -41,7 +41,17 @@ fn show(maintenance: &Maintenance) -> NextStep {
 }
 
 fn of_run(kind: ProblemKind, level: Level, summary: String, maintenance: &Maintenance) -> HealthEntry {
-    let (mut steps, mut explanation) = (maintenance.next_steps(), maintenance.explain());
+    explained_run(kind, level, summary, maintenance, maintenance.explain())
+}
+
+fn explained_run(
+    kind: ProblemKind,
+    level: Level,
+    summary: String,
+    maintenance: &Maintenance,
+    mut explanation: Option<Explanation>,
+) -> HealthEntry {
+    let mut steps = maintenance.next_steps();
     // Each workload that a failed run has left down is a problem of its own, which offers to accept it.
     if kind == ProblemKind::RunFailed
         && steps.first().is_some_and(|step| step.command == accept_command(maintenance.name()))
@@ -156,10 +166,19 @@ fn failed(input: &HealthInput<'_>, of_node: &[&Maintenance]) -> Option<HealthEnt
 
     let pods = latest.status.as_ref()?.drain.iter().flat_map(|drain| &drain.pods);
     let undrained = pods.map(|pod| format!("Pod {}", pod.name)).collect();
-    Some(HealthEntry {
-        undrained,
-        ..of_run(ProblemKind::RunFailed, Level::Attention, summary("FAILED", latest), latest)
-    })
+    let explanation = explain_failure(input, latest);
+    let entry = explained_run(ProblemKind::RunFailed, Level::Attention, summary("FAILED", latest), latest, explanation);
+    Some(HealthEntry { undrained, ..entry })
+}
+
+/// The stored effect of a failed run can say that its node is schedulable, which a later cordon has ended.
+fn explain_failure(input: &HealthInput<'_>, run: &Maintenance) -> Option<Explanation> {
+    let (name, mut explanation) = (&run.spec.node_name, run.explain()?);
+    let was_uncordoned = run.status.as_ref()?.cordon_off_at.is_some();
+    if was_uncordoned && input.facts.nodes.named(name).is_some_and(|node| node.unschedulable) {
+        explanation.effect = format!("{name} was schedulable after this run, and has been cordoned since");
+    }
+    Some(explanation)
 }
 
 /// Whether a failed run has left nothing down or cordoned, and no longer stops its window.

@@ -245,6 +245,22 @@ fn a_failed_run_counts_until_it_is_made_good() {
 }
 
 #[test]
+fn a_failed_run_does_not_call_a_cordoned_node_schedulable() {
+    let mut cluster = Cluster::healthy();
+    let status = cluster.run("Failed", "DrainDeadline", 8);
+    status["cordonOffAt"] = json!(ago(8));
+    status["explanation"] = json!({"headline": "worker2 did not reboot", "effect": "worker2 is schedulable"});
+    let effect = |cluster: &Cluster| {
+        let failed = cluster.assess().problems.into_iter().find(|problem| problem.kind == ProblemKind::RunFailed);
+        failed.and_then(|failed| failed.explanation).expect("an explanation").effect
+    };
+    assert_eq!(effect(&cluster), "worker2 is schedulable");
+
+    cluster.cordon("kubectl");
+    assert_eq!(effect(&cluster), "worker2 was schedulable after this run, and has been cordoned since");
+}
+
+#[test]
 fn a_request_may_wait_but_not_for_ever() {
     const OVERDUE: &str = "broken reboot-overdue: maint plan worker2";
     check(&[

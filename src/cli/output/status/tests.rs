@@ -285,6 +285,13 @@ fn node_rows_show_cordon_hold_and_verification() {
 }
 
 #[test]
+fn a_deadline_on_another_day_has_its_date() {
+    let away = maintenance("Returning", |status| status.deadline = Some("2026-12-01T01:20:00Z".into()));
+    let text = status(&World { runs: known(vec![away]), ..World::healthy() }.report(), Style::PLAIN);
+    assert!(text.contains("(deadline 2026-12-01T01:20:00Z)"), "{text}");
+}
+
+#[test]
 fn renders_all_sections() {
     let held = maintenance("Held", |status| status.message = "red".into());
     let mut request = maintenance("Pending", |status| {

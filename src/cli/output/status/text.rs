@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
 use maint_core::api::{Finding, Phase, Reason, Status};
 use maint_core::health::{HealthEntry, Level, ProblemKind};
 use maint_core::preview::NodeForecast;
@@ -123,6 +124,11 @@ fn node_table(nodes: &[Row], limit: usize) -> Text {
     text
 }
 
+/// A time without its day would seem to have passed if it is tomorrow's.
+fn format_deadline(deadline: Timestamp, now: Timestamp) -> String {
+    if deadline.duration_since(now).as_hours() < 12 { local_time::clock(deadline) } else { local_time::full(deadline) }
+}
+
 fn run_table(report: &StatusReport, runs: &[&RunRow], limit: usize) -> Text {
     let now = report.header.generated_at;
     let queued = report.runs.iter().filter(|run| run.position.is_some()).count();
@@ -138,7 +144,7 @@ fn run_table(report: &StatusReport, runs: &[&RunRow], limit: usize) -> Text {
             _ if failed_request(run).is_some() => "waits until the cluster can be read".to_owned(),
             Some(finding) if run.phase == Phase::Pending => finding.reason.to_string(),
             _ => match run.deadline {
-                Some(deadline) => format!("{} (deadline {})", run.message, local_time::clock(deadline)),
+                Some(deadline) => format!("{} (deadline {})", run.message, format_deadline(deadline, now)),
                 None => run.message.clone(),
             },
         };
