@@ -34,7 +34,7 @@ async fn first_install(cluster: &Arc<Cluster>, monitor: &str) -> Result<Maint> {
     deploy::install(cluster).await?;
     let mut maint = Maint::from_manifests_with(cluster, &format!("monitor = {{ {monitor} }}")).await?;
     maint.start(REPLICAS[0], 1)?;
-    report(cluster, "no node has been verified yet", "clear").await?;
+    report(cluster, "no node had been verified before", "clear").await?;
     wait_all_verified(cluster).await?;
     Ok(maint)
 }
