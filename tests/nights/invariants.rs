@@ -224,6 +224,11 @@ impl Rules {
     pub fn is_by_maint(&self, step: &Step) -> bool {
         step.client.starts_with(&self.service_prefix)
     }
+
+    /// Whether the scope of a run reboots its node.
+    pub fn reboots(&self, run: &Value) -> bool {
+        !self.scopes_without_reboot.iter().any(|scope| run["spec"]["scope"] == *scope)
+    }
 }
 
 /// The recorded history of a simulation.
@@ -459,7 +464,7 @@ pub const INVARIANTS: &[Invariant] = &[
     always("S73", "servers-upgrade-first",
         "no run starts on an agent that would boot a newer k3s than a server runs", upgrades::servers_upgrade_first),
     always("S74", "stay-outlasts-absence",
-        "with surge on, a pod that stays tolerates the absence of its node for the return timeout", tolerations::stay_outlasts_absence),
+        "with surge on, a pod that stays for a reboot tolerates the absence of its node for the return timeout", tolerations::stay_outlasts_absence),
     at_rest("L1", "runs-finish",
         "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
     at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),

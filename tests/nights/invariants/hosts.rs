@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
-use serde_json::Value;
 
 use super::views::{self, changes, is_cordoned};
 use super::{History, Rules, Violation};
@@ -51,11 +50,9 @@ pub fn host_respected(rules: &Rules, history: &History) -> Vec<Violation> {
             }
         }
         for action in views::actions(objects, step).into_iter().filter(|action| busy_at_cordon.contains(&action.node)) {
-            let reboots =
-                |run: &Value| !rules.scopes_without_reboot.iter().any(|scope| run["spec"]["scope"] == **scope);
             // A lock that another client wrote for the node is not maint's action.
             let is_maints = rules.is_by_maint(step) || (rules.kured_queries && step.client.starts_with("kured"));
-            if is_maints && views::maintenance_of(objects, &action.node).is_some_and(reboots) {
+            if is_maints && views::maintenance_of(objects, &action.node).is_some_and(|run| rules.reboots(run)) {
                 report(format!("an action began on {} while its host was busy", action.node));
             }
         }
@@ -97,7 +94,7 @@ pub fn reboot_file_respected(_: &Rules, history: &History) -> Vec<Violation> {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::super::testing::{HistoryBuilder, Row};
     use super::*;

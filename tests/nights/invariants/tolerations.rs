@@ -35,14 +35,18 @@ fn warns_of(run: &Value, pod: &Value) -> bool {
     warnings.any(|warning| warning.contains("toleration") && warning.contains(object::name(pod)))
 }
 
-/// `stay-outlasts-absence`: with surge on, the pods that stay tolerate their node's absence for the return timeout when the
-/// action is offered, or the run warns of them.
+/// `stay-outlasts-absence`: with surge on, the pods that stay for a reboot tolerate their node's absence for the return timeout
+/// when the action is offered, or the run warns of them.
 pub fn stay_outlasts_absence(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
         let offers =
             changes(step, "maint.dev", "maintenances").filter(|change| rules.has_surge && views::offers(change));
         for run in offers.filter_map(|change| change.after.as_deref()) {
+            // The node does not go down in such a scope, so maint keeps no pod for it, and changes none.
+            if !rules.reboots(run) {
+                continue;
+            }
             let pods = views::all(objects, "", "pods").map(|(_, pod)| pod);
             for pod in pods.filter(|pod| node_of(pod) == node_of(run) && !object::is_deleting(pod)) {
                 let is_short = limits(pod).iter().any(|seconds| *seconds < rules.return_timeout.as_secs());
@@ -111,6 +115,10 @@ pub(super) mod tests {
     pub(crate) const STAY_OUTLASTS_ABSENCE: &[Row] = &[
         ("five minutes", true, |history| offer_with(history, 300)),
         ("the return timeout", false, |history| offer_with(history, 1_200)),
+        ("five minutes in a scope without a reboot", false, |history| {
+            history.spec("n1", |spec| spec["scope"] = json!("service-restart"));
+            offer_with(history, 300);
+        }),
     ];
 
     pub(crate) const NO_LEFTOVER_TOLERATION: &[Row] = &[

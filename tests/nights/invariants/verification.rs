@@ -141,7 +141,7 @@ impl Transition<'_> {
             return None;
         }
         let boot = node.map_or("", boot_id);
-        let reboots = !self.rules.scopes_without_reboot.iter().any(|scope| after["spec"]["scope"] == *scope);
+        let reboots = self.rules.reboots(after);
         // A node that reboots before the commit is verified in the same way.
         let needs_verification =
             is_set(after, "/status/committedAt") || matches!(from, "Verifying" | "Uncordoning" | "Settling" | "Held");
