@@ -2008,7 +2008,7 @@ spec:
                       pod:
                         default: ""
                         description: |-
-                          kured's pods on the node at the time of the grant, as comma-separated `uid/restarts`. A change shows that the
+                          kured's pods on the node that may have received the grant, as comma-separated `uid/restarts`. A change shows that the
                           old process is gone.
                         type: string
                       takenAt:
@@ -2048,7 +2048,7 @@ spec:
                     type: integer
                   pod:
                     description: >-
-                      kured's pods on the node at the time of the grant, as comma-separated
+                      kured's pods on the node that may have received the grant, as comma-separated
                       `uid/restarts`.
                     type: string
                   postRebootLabels:

@@ -22,7 +22,7 @@ pub struct KuredStatus {
     pub period_seconds: i64,
     /// The number of grants that kured has used. The limit is two, and `maint resume` returns one.
     pub grants: i64,
-    /// kured's pods on the node at the time of the grant, as comma-separated `uid/restarts`.
+    /// kured's pods on the node that may have received the grant, as comma-separated `uid/restarts`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub pod: String,
     /// The last observed `created` time of the node's entry in kured's lock. Set if kured's lock committed the run.
@@ -57,7 +57,7 @@ pub struct WithdrawnGrant {
     pub taken_at: Option<Time>,
     /// The epoch in which kured must have queried and been refused before maint releases the lock.
     pub epoch: i64,
-    /// kured's pods on the node at the time of the grant, as comma-separated `uid/restarts`. A change shows that the
+    /// kured's pods on the node that may have received the grant, as comma-separated `uid/restarts`. A change shows that the
     /// old process is gone.
     pub pod: String,
     /// kured took its lock under this grant and then lost it. Holding the lock no longer stops kured, so maint waits

@@ -71,6 +71,29 @@ impl Run<'_> {
         format!("{until}, or its pod is replaced: {}", command!("kubectl -n {namespace} delete pod {name}"))
     }
 
+    /// Stores the processes of kured that can use the grant. Call it whenever the grant is renewed or used, because a kured
+    /// that restarts meanwhile gets a `go` too.
+    pub fn record_granted_processes(&mut self) {
+        let pods = self.kured_pod_ids();
+        if !pods.is_empty() {
+            self.kured_mut().pod = pods;
+        }
+    }
+
+    /// Stores the processes of kured that may still have a `go`, if they are not known. The replicas answer `go` until the
+    /// withdrawal is stored, so only pods that were read after that count. Once they are gone, any older one is gone too.
+    fn record_processes_to_outlast(&mut self) {
+        let stored = self.input.maintenance.status.as_ref().and_then(|status| status.kured.as_ref()?.closing.as_ref());
+        let (stored_epoch, pods) = (stored.map(|closing| closing.epoch), self.kured_pod_ids());
+
+        if let Some(closing) = self.status.kured.as_mut().and_then(|kured| kured.closing.as_mut())
+            && closing.pod.is_empty()
+            && stored_epoch == Some(closing.epoch)
+        {
+            closing.pod = pods;
+        }
+    }
+
     /// Withdraws the intent. With action `kured`, this starts closing the grant.
     pub fn withdraw(&mut self) {
         if self.status.intent.take().is_some() && self.uses_kured() {
@@ -81,19 +104,16 @@ impl Run<'_> {
     pub fn start_closing(&mut self, used: bool) {
         self.raise_epoch();
         let kured = self.kured_mut();
-        let (epoch, pod) = (kured.query_epoch, kured.pod.clone());
-        kured.closing = Some(WithdrawnGrant { taken_at: None, epoch, pod, used });
+        // A grant that was not used is open to any process until now: see `record_processes_to_outlast`.
+        let pod = if used { kured.pod.clone() } else { String::new() };
+        kured.closing = Some(WithdrawnGrant { taken_at: None, epoch: kured.query_epoch, pod, used });
         self.note("kured's grant was withdrawn");
     }
 
     pub fn record_lock_taken(&mut self) {
-        let (now, pods) = (Time::from(self.input.now), self.kured_pod_ids());
+        let now = Time::from(self.input.now);
         if let Some(closing) = self.status.kured.as_mut().and_then(|kured| kured.closing.as_mut()) {
             closing.taken_at.get_or_insert(now);
-            if closing.pod.is_empty() {
-                // The pod was unknown at grant time. Once the current pod is gone, any older one is gone too.
-                closing.pod = pods;
-            }
         }
     }
 }
@@ -101,6 +121,7 @@ impl Run<'_> {
 /// Takes kured's lock while kured may still act on a withdrawn grant. Returns true once it cannot, so that the rollback
 /// may proceed.
 pub fn is_closed(run: &mut Run<'_>, node: Option<&Node>) -> bool {
+    run.record_processes_to_outlast();
     let Some(closing) = run.closing().cloned() else { return true };
     mutant!(NeverCloses => return true);
     if matches!(run.locks(), LockLocations::NotInstalled) || run.is_spent(&closing, node) {
@@ -163,6 +184,7 @@ pub fn ensure_lock_released(run: &mut Run<'_>) -> bool {
 
 /// Whether kured can no longer act on a withdrawn grant. Until then, the run holds the lock.
 pub fn may_end(run: &mut Run<'_>, node: Option<&Node>) -> bool {
+    run.record_processes_to_outlast();
     let Some(closing) = run.closing().cloned() else { return true };
     mutant!(NeverCloses => return true);
     if matches!(run.locks(), LockLocations::NotInstalled) || run.is_spent(&closing, node) {

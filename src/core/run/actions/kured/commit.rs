@@ -49,6 +49,9 @@ pub fn commit_if_rebooted(run: &mut Run<'_>, node: &Node) -> Flow {
 }
 
 fn commit_grant(run: &mut Run<'_>, why: &str) -> Flow {
+    if run.status.intent.is_some() {
+        run.record_granted_processes();
+    }
     let kured = run.kured_mut();
     kured.grants = kured.grants.saturating_add(1);
     kured.closing = None;

@@ -55,8 +55,8 @@ pub fn grant(run: &mut Run<'_>, node: &Node, location: &LockLocation) {
     let now = run.input.now;
     let seconds = run.settings().go_seconds.clamp(1, GRANT_SECONDS);
     let before = run.status.intent.take().filter(|intent| intent.boot_id == node.boot_id);
+    run.record_granted_processes();
     if before.is_none() {
-        run.kured_mut().pod = run.kured_pod_ids();
         run.note("granted: kured may reboot the node");
     }
     run.status.offered_at.get_or_insert_with(|| Time::from(now));

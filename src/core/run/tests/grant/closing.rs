@@ -2,6 +2,11 @@
 
 use super::*;
 
+fn show_restarts(sim: &mut Simulation, restarts: u32) {
+    let pod = sim.scene.world.named(SourceId::TargetPods, "kured-x");
+    pod["status"]["containerStatuses"][0]["restartCount"] = restarts.into();
+}
+
 const VOID: &[Row] = &[
     case("its drain fails: it has uncordoned")
         .spec(by_kured)
@@ -279,6 +284,36 @@ const CLOSING: &[Row] = &[
                 kured_restarts(sim);
                 kured_needs_no_reboot(sim);
             }),
+        ])
+        .is_cancelled("Cancelled")
+        .effects(CLOSED)
+        .says("cancelled by anna"),
+    case("kured restarted during the grant, and its new process has a go: not spent")
+        .spec(by_kured)
+        .setup(very_slow)
+        .events(&[
+            (Acting, 0, until_go),
+            (Acting, 0, kured_restarts),
+            (Acting, 0, until_go),
+            (Acting, 0, cancel),
+            (Cancelled, 3, kured_restarts),
+        ])
+        .is_cancelled("Cancelled")
+        .effects(CLOSED)
+        .says("cancelled by anna"),
+    case("the same, and its pod shows the restart only after the withdrawal")
+        .spec(by_kured)
+        .setup(very_slow)
+        .events(&[
+            (Acting, 0, until_go),
+            (Acting, 0, |sim| {
+                kured_restarts(sim);
+                show_restarts(sim, 0);
+            }),
+            (Acting, 0, until_go),
+            (Acting, 0, cancel),
+            (BackingOut, 0, |sim| show_restarts(sim, 1)),
+            (Cancelled, 3, kured_restarts),
         ])
         .is_cancelled("Cancelled")
         .effects(CLOSED)
