@@ -135,7 +135,7 @@ pub(crate) fn of_run(run: &Maintenance, status: &MaintenanceStatus, current: &[F
         Some(finding) if is_held => of_finding(finding, node).clause(", so reboots wait"),
         Some(finding) => of_finding(finding, node).clause(format!(", so {node} was not maintained")),
         None if is_held => {
-            ShortForm::new(&explanation.headline).line(status.held_because().unwrap_or(&explanation.cause))
+            held_for(status, node, &explanation.headline).line(status.held_because().unwrap_or(&explanation.cause))
         }
         None if explanation.headline.chars().count() <= SUBJECT_CHARACTERS => {
             ShortForm::new(&explanation.headline).line(&explanation.cause)
@@ -152,6 +152,17 @@ pub(crate) fn of_run(run: &Maintenance, status: &MaintenanceStatus, current: &[F
         short = short.step(&step.advice, &step.command);
     }
     short.step("Details", &command!("maint show {}", quoted(run.name())))
+}
+
+/// The first line about a run that no finding holds. A headline that quotes a reason's description can be too long for it.
+fn held_for(status: &MaintenanceStatus, node: &str, headline: &str) -> ShortForm {
+    match status.outcome.reason() {
+        Some(reason) if headline.chars().count() > SUBJECT_CHARACTERS => {
+            let object = Object::Node(node.to_owned()).to_string();
+            ShortForm::new(subject(Some(reason), &object, node)).clause(", so reboots wait")
+        }
+        _ => ShortForm::new(headline),
+    }
 }
 
 #[cfg(test)]
@@ -183,6 +194,20 @@ mod tests {
     fn the_subject_names_the_loss_of_an_empty_dir() {
         let found = subject(Some(Reason::EmptyDirDataLost), "Pod default/history-0", "n1");
         assert_eq!(found, "history-0 would lose its data in a drain");
+    }
+
+    #[test]
+    fn the_subject_of_a_held_run_fits_whatever_its_reason() {
+        let run = Maintenance::new("run", MaintenanceSpec { node_name: "worker2".into(), ..Default::default() });
+        let subject_of = |reason: Reason| {
+            let status = MaintenanceStatus { phase: Phase::Held.into(), outcome: reason.into(), ..Default::default() };
+            of_run(&run, &status, &[]).subject
+        };
+
+        assert_eq!(subject_of(Reason::CanaryFailed), "the pod network fails on worker2");
+        for subject in Reason::ALL.iter().copied().map(subject_of) {
+            assert!(subject.chars().count() <= SUBJECT_CHARACTERS, "{subject}");
+        }
     }
 
     #[test]
