@@ -131,17 +131,7 @@ impl DowntimeStatus {
             let seconds = one.seconds.saturating_add(earlier.seconds);
             let unknown_seconds = one.unknown_seconds.saturating_add(earlier.unknown_seconds);
             let switchover = one.switchover || earlier.switchover;
-            sums.insert(
-                key,
-                WorkloadDowntime {
-                    seconds,
-                    unknown_seconds,
-                    switchover,
-                    failing_before,
-                    counted_until: None,
-                    ..one.clone()
-                },
-            );
+            sums.insert(key, WorkloadDowntime { seconds, unknown_seconds, switchover, failing_before, ..one.clone() });
         }
         if runs.iter().all(Option::is_none) {
             return None;
@@ -214,6 +204,16 @@ mod tests {
             DowntimeStatus::total([Some(&first), Some(&second)]).and_then(|total| total.truncated(9).summary());
         let expected = "time without a Ready pod: shop/web 17s, shop/old 15m and still down when last observed (not working before either)";
         assert_eq!(summary.as_deref(), Some(expected));
+    }
+
+    #[test]
+    fn a_total_says_until_when_its_run_in_flight_has_counted() {
+        let (first, mut second) = (run(true, &[("web", 12, 0, false)]), run(false, &[("web", 5, 0, true)]));
+        let until = Some(Time::from("2026-11-30T01:20:00Z"));
+        second.workloads[0].counted_until.clone_from(&until);
+
+        let total = DowntimeStatus::total([Some(&first), Some(&second)]).unwrap();
+        assert_eq!((total.workloads[0].seconds, &total.workloads[0].counted_until), (17, &until));
     }
 
     #[test]
