@@ -102,6 +102,9 @@ const FRESH_SEEDS: &[(u64, &str)] = &[
     (373_118_214_025, "an alert did not name the loss of an emptyDir, and the checker counted its command as prose"),
     (373_118_214_966, "a simulated Job reused its pod's name, so the pod seemed not to return after a shutdown"),
     (373_118_214_255, "the same, after several shutdowns"),
+    (5_342_616_929_272, "the checker expected raised tolerations in a scope without a reboot"),
+    (8_592_726_315_045, "the checker expected a canary to pass under a policy that a reboot had kept it from finding"),
+    (8_592_726_315_666, "kured restarted during its grant, and took its lock after the rollback"),
 ];
 
 #[test]

@@ -1,6 +1,6 @@
 //! The invariants that compare the canary's verdict with the real state of a node's network.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -11,11 +11,14 @@ use crate::cluster::{HostFault, denial_key};
 
 /// `canary-is-true`: no node fails its canary before the verification times out. Unless a node has been cut
 /// off, a failure would blame the node for an endpoint that the controller may still update. Where the canary can never
-/// pass, it holds no run, and the user is not told that a node is verified without being told of that gap.
+/// pass, it holds no run, and the user is not told that a node is verified without being told of that gap. Only a
+/// trial before the cordon can find a policy that denies DNS, so a node that reboots before its end fails for that policy.
 pub fn canary_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
     let has_failed = |run: &Value| run["status"]["canary"]["reason"] == "CanaryFailed";
     let mut found = Vec::new();
     let (mut is_cut, mut last_cut) = (false, None);
+    let has_denial = history.initial.contains_key(&denial_key());
+    let (mut cordoned, mut untried) = (BTreeSet::new(), BTreeSet::new());
     for step in &history.steps {
         if is_cut {
             last_cut = Some(step.at);
@@ -23,8 +26,23 @@ pub fn canary_is_true(rules: &Rules, history: &History) -> Vec<Violation> {
         if let Some(change) = changes(step, "", "configmaps").find(|change| is_cut_off_marker(&change.key)) {
             is_cut = change.after.is_some();
         }
+        for change in changes(step, "", "nodes") {
+            if change.after.as_deref().is_some_and(views::is_cordoned) {
+                cordoned.insert(change.key.name.as_str());
+            } else {
+                cordoned.remove(change.key.name.as_str());
+            }
+        }
         for change in changes(step, "maint.dev", "maintenances") {
             let Some((before, after)) = change.before.as_deref().zip(change.after.as_deref()) else { continue };
+            let is_early_reboot = (views::phase(before), views::phase(after)) == ("Cordoning", "Verifying");
+            if has_denial && is_early_reboot && !cordoned.contains(views::node_of(after)) {
+                untried.insert(object::uid(after));
+            }
+            if untried.contains(object::uid(after)) {
+                continue;
+            }
+
             let began = object::time(before, "/status/stepStartedAt");
             let is_early = began.is_none_or(|at| step.at.duration_since(at) < rules.verify_timeout);
             if has_failed(after) && !has_failed(before) && is_early && last_cut.is_none_or(|cut| Some(cut) < began) {
@@ -131,6 +149,17 @@ pub(super) mod tests {
         history.record("n1", |status| status["canary"] = json!({"reason": reason}));
     }
 
+    fn fail_after_early_reboot(history: &mut HistoryBuilder) {
+        history.record("n1", |status| status["phase"] = json!("Cordoning"));
+        history.record("n1", |status| status["phase"] = json!("Verifying"));
+        history.record("n1", |status| status["canary"] = json!({"reason": "CanaryFailed"}));
+    }
+
+    fn deny_tcp(history: &mut HistoryBuilder) {
+        history.seed("world", vec![crate::scenarios::inject::canary::denial("UDP")]);
+        history.begin_here();
+    }
+
     fn notify_without_namespace(history: &mut HistoryBuilder, text: &str) {
         history.remove("world", &ObjectKey::new("", "namespaces", "", maint_core::api::names::CANARY));
         history.begin_here();
@@ -171,6 +200,16 @@ pub(super) mod tests {
     ];
 
     pub(crate) const CANARY_IS_TRUE: &[Row] = &[
+        ("a reboot before the trial", true, fail_after_early_reboot),
+        ("the same under a policy", false, |history| {
+            deny_tcp(history);
+            fail_after_early_reboot(history);
+        }),
+        ("the same after the trial and the cordon", true, |history| {
+            deny_tcp(history);
+            history.edit("maint-a", "n1", |node| node["spec"]["unschedulable"] = json!(true));
+            fail_after_early_reboot(history);
+        }),
         ("the gap is named", false, |history| {
             notify_without_namespace(history, "n1 is rebooted and verified, 1 warning (not checked: canary)");
         }),

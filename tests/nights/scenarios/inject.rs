@@ -4,7 +4,7 @@
 //! cluster. Each family draws its own intervals and targets.
 
 pub(crate) mod applications;
-pub(super) mod canary;
+pub(crate) mod canary;
 pub mod conditions;
 pub(super) mod daemons;
 pub mod endpoints;
